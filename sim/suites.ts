@@ -20,6 +20,7 @@ import { withLeaseAttacks } from './flaredb/generate-leases.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
+import { IamSuite } from './iam/run.ts'
 import { generateLifetimeSchedule, runLifetime } from './lifetime/suite.ts'
 import { generatePlacementSchedule } from './placement/generate.ts'
 import {
@@ -94,6 +95,7 @@ export const runSchedule: RunSchedule = (schedule, options) => {
   if (schedule.workload.actors) {
     return runSuite((sim) => new DurableSuite(sim), withActors(schedule), options)
   }
+  if (schedule.cluster.iam) return runSuite((sim) => new IamSuite(sim), schedule, options)
   const Service = schedule.cluster.flare === undefined ? ChainfireSuite : FlareSuite
   return runSuite((sim) => new Service(sim), schedule, options)
 }

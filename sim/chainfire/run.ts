@@ -1,6 +1,6 @@
 /**
  * The simulation suite of Chainfire, the etcd-compatible store. It runs the clients in `workload/` and whichever other
- * workloads the schedule enables, such as IAM's, and passes the recorded history to `checkers/`.
+ * workloads the schedule enables, such as that of locks, and passes the recorded history to `checkers/`.
  */
 
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
@@ -15,7 +15,6 @@ import type { SimNode } from '../engine/world/node.ts'
 import { KEEP_REVISIONS } from '../engine/world/slices.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
 import { EtcdAuthWorkload } from '../etcd-auth/workload.ts'
-import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
 import { TicketWorkload } from '../membership/tickets.ts'
 import { checkBackups } from './checkers/backup.ts'
 import { Compactions, checkErrors } from './checkers/errors.ts'
@@ -54,7 +53,7 @@ export class ChainfireSuite implements Suite {
   readonly #connections = new Map<Shard, Connection>()
   /** The workloads that have their own clients and checkers. */
   readonly #others: readonly (
-    | IamWorkload
+    | EtcdAuthWorkload
     | ImportWorkload
     | LockWorkload
     | Operator
@@ -90,7 +89,6 @@ export class ChainfireSuite implements Suite {
       ...(this.#import ? [this.#import] : []),
       ...(this.#operator ? [this.#operator] : []),
       ...(this.#locks ? [this.#locks] : []),
-      ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
       ...(workload.etcdAuth ? [new EtcdAuthWorkload(this.#world, cluster.nodes)] : []),
       ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
     ]

@@ -13,8 +13,8 @@ export interface ClientHost {
   readonly nowUs: number
   /** Returns the random numbers of one client for one purpose. The seed and the two labels determine them. */
   random(purpose: string, client: string): RandomStream
-  /** Returns the channels and the clock for a shipped client. The channels have the schedule's faults of calls. */
-  environmentOf(client: string): ClientEnvironment
+  /** Returns the channels and the clock for a shipped client. The channels have the schedule's faults of calls. A host that cannot choose the client's IP `address` ignores it. */
+  environmentOf(client: string, address?: string): ClientEnvironment
   /** Returns the node that the client has sent its latest request to. */
   nodeOf(client: string): string | undefined
   /** Resolves after at least one microsecond, so that the history shows the next call to begin after the last has ended. */

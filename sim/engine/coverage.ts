@@ -172,9 +172,8 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'placement')
     return ['placement.spare-crashed', 'driver.moved', 'membership.joined', 'membership.removed']
   if (suite === 'merge') return MERGE_MARKS
-  // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
-  // marks.
-  if (suite === 'iam' || suite === 'tenants') return ['raft.leader-transferred']
+  if (suite === 'iam' || suite === 'tenants')
+    return ['raft.leader-transferred', 'audit.log-trimmed', 'audit.changes-trimmed']
   if (suite === 'maintenance') return ['kv.hashes-agreed', 'disk.alteration-detected']
   if (suite === 'requests') return ['region.split', 'region.merged']
   return suite === 'flare' ? FLARE_MARKS : CHAINFIRE_MARKS

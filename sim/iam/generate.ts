@@ -1,16 +1,26 @@
 /**
- * Generates schedules for Chainfire with IAM. Disks are never wiped, because a node's audit log has
+ * Generates schedules for the suites `iam` and `tenants`. Disks are never wiped, because a node's audit log has
  * only one copy. Clock jumps stay within the 30 s that tokens tolerate. Extra crashes on slow disks
  * test that an audit checkpoint is not published before it is durable, a window that random crashes
  * rarely hit.
  */
 
-import { generateSchedule } from '../engine/faults/generate.ts'
-import { type Fault, nodeNames, type Schedule, type Step } from '../engine/faults/schedule.ts'
+import { generateSchedule, hasMemberChanges } from '../engine/faults/generate.ts'
+import { FAULT_WINDOW_US } from '../engine/faults/generate-aimed.ts'
+import { generateCallFaults } from '../engine/faults/generate-calls.ts'
+import {
+  type Fault,
+  type FlareSpec,
+  nodeNames,
+  type Schedule,
+  type Step,
+} from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 
-const OPERATIONS = 300
+const OPERATIONS = 700
 const SECOND = 1_000_000
+/** The cluster gets this long for its first election before the faults begin. */
+const FAULTS_START_US = SECOND
 /** Duration of each slow-disk fault. */
 const SLOW_US = 2 * SECOND
 const SLOW_FROM_US = [5, 11, 17].map((seconds) => seconds * SECOND)
@@ -18,31 +28,72 @@ const SLOW_SYNC_US = [120_000, 400_000] as const
 /** Scales down clock jumps. */
 const CLOCK_JUMP_FACTOR = 0.1
 
+/** FlareDB is here only for its gate, so its own background work is rare. */
+const FLARE: FlareSpec = {
+  splitBytes: 16 * 1024,
+  deadMs: 30 * 60_000,
+  keepVersionsMs: 600_000,
+  windowMs: 300,
+  clusterTime: true,
+  merge: false,
+  tombstonesMs: 0,
+  modeChanges: false,
+  subscribers: 0,
+}
+
 export function generateIamSchedule(seed: number, operations = OPERATIONS): Schedule {
   const base = generateSchedule(seed, operations)
-  const cluster = { ...base.cluster, iam: true }
+  const randomness = new Randomness(seed)
+  const oneIn = (count: number, choice: string): boolean =>
+    randomness.stream('iam', choice).below(count) === 0
+  // Without faults of nodes, the checkers can demand that each change reaches every node within a second.
+  const isCalm = !hasMemberChanges(seed) && oneIn(3, 'calm')
+  const cluster = {
+    ...base.cluster,
+    iam: true,
+    ...(oneIn(3, 'flare') && { flare: FLARE }),
+  }
+  const faults = [
+    ...base.timeline.filter(
+      ({ fault }) => !wipesDisk(fault) && !upgrades(fault) && !isScripted(fault),
+    ),
+    ...(oneIn(2, 'slow-crashes')
+      ? crashesOnSlowDisks(randomness.stream('slow-crashes', ''), nodeNames(cluster))
+      : []),
+  ]
   return {
     ...base,
     name: `iam seed ${seed}`,
     cluster,
+    clocks: oneIn(2, 'clocks') ? {} : base.clocks,
+    workload: {
+      ...base.workload,
+      watchers: 0,
+      inFlight: randomness.stream('iam', 'in-flight').pick([1, 2, 4]),
+      ...(oneIn(8, 'think-time') && { thinkTimeUs: 0 }),
+    },
     timeline: [
-      ...base.timeline
-        .filter(({ fault }) => !wipesDisk(fault))
-        .map((step) => ({ ...step, fault: limitClockJump(step.fault) })),
-      ...crashesOnSlowDisks(new Randomness(seed).stream('slow-crashes', ''), nodeNames(cluster)),
+      ...generateCallFaults(randomness, FAULTS_START_US + FAULT_WINDOW_US),
+      ...(isCalm ? [] : faults).map((step) => ({
+        ...step,
+        atUs: step.atUs + (step.on ? 0 : FAULTS_START_US),
+        fault: limitClockJump(step.fault),
+      })),
     ],
   }
 }
 
-/** Tenants take the place of the other IAM workloads, because an administrator ends the bootstrap credential. */
-export function generateTenantsSchedule(seed: number, operations = OPERATIONS / 5): Schedule {
+/** The same schedules, with clients that mostly change and query the policy. */
+export function generateTenantsSchedule(seed: number, operations = OPERATIONS): Schedule {
   const base = generateIamSchedule(seed, operations)
-  return {
-    ...base,
-    name: `tenants seed ${seed}`,
-    workload: { ...base.workload, watchers: 0, tenants: true },
-  }
+  return { ...base, name: `tenants seed ${seed}`, workload: { ...base.workload, tenants: true } }
 }
+
+/** The clients call `FinalizeUpgrade` at random, after which the old release could not start. */
+const upgrades = ({ kind }: Fault): boolean => kind === 'install' || kind === 'finalize'
+
+/** Scripted clients have no credentials. */
+const isScripted = ({ kind }: Fault): boolean => kind === 'call' || kind === 'pause-client'
 
 const wipesDisk = (fault: Fault): boolean =>
   fault.kind === 'wipe' || (fault.kind === 'replace' && fault.by === undefined)

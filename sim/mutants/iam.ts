@@ -1,4 +1,4 @@
-/** Mutants of IAM's audit log, policy and tokens. */
+/** Mutants of IAM's audit log, policy, tokens and gate. */
 
 import { edit, mutant } from './mutant.ts'
 
@@ -76,7 +76,11 @@ export const IAM = [
   mutant(
     'tokens-without-policy',
     'a node without a current policy does not report a valid token as invalid',
-    edit('api/iam/tokens/access-tokens.ts', 'if (!policy.isFresh) return STALE_POLICY\n', ''),
+    edit(
+      'api/iam/tokens/authenticator.ts',
+      'if (!this.#deps.policy.isFresh) return STALE_POLICY_STATUS',
+      '',
+    ),
   ),
   mutant(
     'revocation-not-written',
@@ -127,5 +131,53 @@ export const IAM = [
       'this.#agedRevocations(), clock.wallMs(), CLEANUP_BATCH',
       'cache.revokedIds(), Infinity, CLEANUP_BATCH',
     ),
+  ),
+  mutant(
+    'gate-skips-else-branch',
+    'a transaction needs the permissions of both its branches',
+    edit(
+      'api/chainfire/rules.ts',
+      '[...success, ...failure].flatMap(operation)',
+      'success.flatMap(operation)',
+    ),
+  ),
+  mutant(
+    'gate-keeps-denied-watch',
+    'a watch ends when its caller loses the permission',
+    edit('api/gate/open-streams.ts', '    part.onDenied(rejection)\n', ''),
+  ),
+  mutant(
+    'gate-ignores-lease-owner',
+    "using another principal's lease needs the permission in the scopes that own it",
+    edit('api/chainfire/lease-access.ts', 'if (creator === this.#creator)', "if (creator !== '')"),
+  ),
+  mutant(
+    'gate-denies-without-refresh',
+    'a node refreshes its copy of the policy before it denies a call',
+    edit('api/gate/iam-gate.ts', 'if (!isFinal) return UNCONFIRMED', ''),
+  ),
+  mutant(
+    'cut-off-node-rejects-key',
+    'a node that cannot catch up does not report a new credential as invalid',
+    edit('api/iam/state/change-poller.ts', 'this.#hasFailed = true', 'this.#hasFailed = false'),
+  ),
+  mutant(
+    'cut-off-node-denies',
+    'a node that cannot refresh its copy of the policy does not deny a call by it',
+    edit(
+      'api/gate/iam-gate.ts',
+      'isCurrent ? this.admit(',
+      'isCurrent !== undefined ? this.admit(',
+    ),
+  ),
+  mutant(
+    'revoked-key-creates-key',
+    'a revoked credential cannot create a key through a node that has yet to hear of the revocation',
+    edit('api/iam/credential-service.ts', 'tokens.authenticator.hasEnded(call, caller)', 'false'),
+  ),
+  mutant(
+    'escalation-not-audited',
+    'a call that the rules for granting deny is in the audit log',
+    edit('api/iam/handler-support.ts', "if (reason === 'denied' &&", "if (reason === 'exists' &&"),
   ),
 ]

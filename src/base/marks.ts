@@ -4,6 +4,8 @@
  */
 
 export const MARKS = [
+  'audit.changes-trimmed',
+  'audit.log-trimmed',
   'backup.revision-compacted',
   'driver.became-leader',
   'driver.merge-adopted',

@@ -23,10 +23,6 @@ const REPLACED = [
   'src/actors/durable/code/check.ts',
   // Its effects need a node's router. `jobs.test.ts` simulates it with fakes of those.
   'src/actors/durable/bulk/job.ts',
-  // Only IAM's request handlers call these.
-  'src/core/iam/reverse.ts',
-  'src/core/iam/disclosure.ts',
-  'src/core/iam/policy/credentials.ts',
 ]
 const NODE_ENTRIES = ['src/node/start.ts', 'src/node/worker.ts', 'src/node/actors/thread.ts']
 

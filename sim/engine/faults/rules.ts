@@ -161,7 +161,7 @@ export function findProblems(schedule: WrittenSchedule): Problem[] {
 }
 
 function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Problems {
-  const { flare, iam } = cluster
+  const { flare } = cluster
   if (cluster.nodes === 0 && (!workload.custom || workload.runtime || timeline.length > 0))
     yield problem(
       "must be at least 1, except in a user's simulation without a timeline",
@@ -170,8 +170,6 @@ function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Probl
     )
   if (cluster.actors && !flare)
     yield problem('needs flare.enabled in the configs', 'cluster', 'actors')
-  if (flare && iam)
-    yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
   if (flare && workload.backups)
     yield problem('runs only beside Chainfire; remove flare or backups', 'workload', 'backups')
   const hasClients =
@@ -360,6 +358,7 @@ function* checkReceiver({ request, service }: ScriptedCall, schedule: WrittenSch
     if (!configured || !flare) yield problem('needs cluster.config, with FlareDB enabled')
     else if (isActor && request.key === undefined) yield problem('needs a key', 'actor')
   } else if (flare && !configured) yield problem('needs Chainfire; remove cluster.flare')
+  else if (schedule.cluster.iam) yield problem('has no credential; remove cluster.iam')
 }
 
 function* checkCall(call: ScriptedCall, schedule: WrittenSchedule): Problems {

@@ -206,7 +206,7 @@ export interface WorkloadSpec {
   readonly largeKeys?: number
   /** If set, other FlareDB clients make this many requests with random options. */
   readonly randomRequests?: number
-  /** If true, IAM's workload is that of tenants, instead of the one of tokens and audit logs. */
+  /** If true, IAM's clients mostly change and query the policy. */
   readonly tenants?: boolean
   /** If true, an operator keeps reserving and cancelling places in the roster. */
   readonly reservations?: boolean

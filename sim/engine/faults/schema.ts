@@ -183,7 +183,12 @@ const cluster = convert<ClusterKeys, ClusterSpec>(
       'Whether messages within one thread are passed as frozen objects, or encoded and decoded',
       'freeze',
     ),
-    iam: optional('iam', flag, 'Runs IAM in addition to Chainfire', false),
+    iam: optional(
+      'iam',
+      flag,
+      'Runs the nodes with access: iam, and tests IAM and its gate',
+      false,
+    ),
     flare: optional('flare', flare, 'Runs FlareDB instead of Chainfire'),
   }),
   (spec) => ({
@@ -359,7 +364,7 @@ const workload = mapping<WorkloadSpec>({
   tenants: optional(
     'tenants',
     flag,
-    "Replaces IAM's workload of tokens and audit logs with tenants that change the policy",
+    "Makes IAM's clients change and query the policy more often than they do anything else",
   ),
   reservations: optional(
     'reservations',

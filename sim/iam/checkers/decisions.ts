@@ -1,74 +1,132 @@
 /** Checks decisions, explanations and reverse queries against the policy at their revision. */
 
-import type { Explanation } from '../../../src/core/iam/explain.ts'
-import type { AuthorizationRequest, Decision, PrincipalRef } from '../../../src/core/iam/types.ts'
-import { isInScope, matchesAction, nameOf, type PolicyModel, permits } from './policy-model.ts'
+import type { AuthorizationRequest } from '../../../src/core/iam/types.ts'
+import type { Consistency } from '../../../src/rpc/proto/iam/v1/iam.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { Query } from '../workload/history.ts'
+import { intervalOf, type RunModel } from './model.ts'
+import { policyAfter } from './policy-changes.ts'
+import type { Moment } from './policy-history.ts'
+import { isInScope, nameOf, type PolicyModel, permits } from './policy-model.ts'
+import { isWellFormed, type Subject, verdictFor, verdictOf } from './verdict.ts'
 
-/** A request, and what one endpoint answered. */
-export interface Query {
-  /** For a key, without the project that owns it. */
-  readonly request: AuthorizationRequest
-  readonly decision: Decision
-  readonly explanation: Explanation
-  /** All pages of the principals that may make the request, if they were asked for. */
-  readonly whoCan?: readonly PrincipalRef[]
-  /** All pages of the principal's bindings at the resource, if they were asked for. */
-  readonly whatCan?: readonly string[]
+export const checkQueries = (model: RunModel): Violation[] =>
+  model.history.queries.flatMap((query) => {
+    const problem = freshnessProblem(query, model) ?? answerProblem(query, model)
+    const text = `at revision ${query.revision}${query.after ? ', after the simulated change,' : ''} ${problem}`
+    return problem ? [model.violation('policy.model', query.attempt, text, query.request)] : []
+  })
+
+function freshnessProblem(
+  { attempt, revision, isLocal }: Query,
+  { policies }: RunModel,
+): string | undefined {
+  const { consistency } = (attempt.sent[0]?.body ?? {}) as { consistency?: Consistency }
+  if (revision < (consistency?.atLeast ?? 0n))
+    return 'is older than the revision that was asked for'
+  const staleUs =
+    consistency?.full || isLocal || attempt.method.endsWith('/Simulate')
+      ? 0
+      : policies.bounds.staleUs
+  return policies.during(intervalOf(attempt), staleUs).includes(policies.at(revision))
+    ? undefined
+    : 'is out of date'
 }
 
-/** A range stands for these keys. They lie on both sides of every boundary that the workload uses. */
-const KEYS = [
-  '',
-  'a',
-  'a/',
-  'a/1',
-  'a/1x',
-  'a/2',
-  'a0',
-  'ab',
-  'b',
-  'b/',
-  'b/1',
-  'b/2',
-  'b0',
-  'c',
-  'cx',
-  'z',
-]
-
-const NAME = '[a-z0-9._-]+'
-
-export function* queryProblems(query: Query, policy: PolicyModel): Generator<string> {
-  const { decision, explanation } = query
-  const { action, resource } = query.request
-  const request =
-    resource.kind === 'key'
-      ? { ...query.request, resource: policy.locate(resource) }
-      : query.request
-  if (explanation.decision.reason !== decision.reason)
-    yield `is explained as ${explanation.decision.reason}`
-  if (decision.allowed !== (decision.reason === 'allowed')) yield 'contradicts its reason'
-  const isWellFormed =
-    new RegExp(`^${NAME}:${NAME}:${NAME} ${NAME}$`).test(`${action} ${resource.kind}`) &&
-    (resource.id !== '' || resource.end !== undefined) &&
-    (resource.project === undefined || resource.org !== undefined)
-  if (isWellFormed === (decision.reason === 'malformed')) yield `is ${decision.reason}`
-  else if (isWellFormed && resource.end !== undefined)
-    yield* rangeProblems(decision, request, policy)
-  else if (isWellFormed) yield* singleProblems(query, request, policy)
+/** The answer must be right for one of the times that the node's clock may have shown. */
+function answerProblem(query: Query, model: RunModel): string | undefined {
+  const policy = model.policies.at(query.revision)
+  const caller = model.subjectOf(query.attempt)
+  if (query.isLocal || caller === undefined)
+    return [...trustedProblems(query, query.request, policy)][0]
+  let first: string | undefined
+  for (const nowMs of model.policies.times(intervalOf(query.attempt))) {
+    for (const problem of problemsAt(query, caller, { policy, nowMs })) {
+      if (problem === undefined) return undefined
+      first ??= problem
+    }
+  }
+  return first
 }
 
-function* singleProblems(
+/**
+ * Yields the problem, if any, for each way in which the node may have treated the caller. A caller with `iam:decision:ask`
+ * is trusted. Any other may ask only about itself, at its real time and address.
+ */
+function* problemsAt(query: Query, caller: Subject, moment: Moment): Generator<string | undefined> {
+  const { nowMs } = moment
+  const policy = query.after ? policyAfter(query.after, caller, moment) : moment.policy
+  const isSelf = nameOf(caller.principal) === nameOf(query.request.principal)
+  const located = { ...query.request, resource: policy.locate(query.request.resource) }
+  const { ceiling: own } = isSelf && query.whoCan === undefined ? caller : { ceiling: undefined }
+  const isOwnDecisive = own !== undefined && !(located.ceiling && permits(own, located, false))
+  const request = isOwnDecisive ? { ...located, ceiling: own } : located
+  const trust = verdictFor(
+    caller,
+    { action: 'iam:decision:ask', resource: located.resource },
+    moment,
+  )
+  if (trust !== 'deny' || !isSelf) {
+    // `WhatCan` has no context.
+    const context = query.whatCan ? { nowMs } : request.context
+    yield [...trustedProblems(query, { ...request, context }, policy)][0]
+  }
+  if (trust !== 'allow' && isSelf) {
+    const context = { nowMs, sourceIp: caller.sourceIp }
+    yield [...untrustedProblems(query, { ...request, context }, policy)][0]
+  }
+}
+
+/** Without a binding that allows the request, the caller must not learn whether a restriction forbids it too. */
+function* untrustedProblems(
+  { decision, whatCan }: Query,
+  request: AuthorizationRequest,
+  policy: PolicyModel,
+) {
+  if (whatCan) {
+    const isAllow = (id: string): boolean => policy.get('binding', id)?.effect !== 'deny'
+    yield* differences(
+      'held permissions',
+      whatCan.filter(isAllow),
+      heldBy(request, policy).filter(isAllow),
+    )
+  }
+  if (decision === undefined) return
+  if (verdictOf(request, policy) === (decision.allowed ? 'deny' : 'allow'))
+    yield `is ${decision.reason}`
+  const isRestricted = decision.reason === 'guardrail' || decision.reason === 'denied'
+  if (isRestricted && policy.matching('allow', request).length === 0)
+    yield `reveals a restriction (${decision.reason})`
+}
+
+function* trustedProblems(
   query: Query,
   request: AuthorizationRequest,
   policy: PolicyModel,
 ): Generator<string> {
   const { decision, explanation, whoCan, whatCan } = query
+  const isSingle = isWellFormed(request) && request.resource.end === undefined
+  if (whoCan && isSingle) {
+    const allowed = policy.principals.filter(
+      (principal) => policy.decide({ ...request, principal }) === 'allowed',
+    )
+    yield* differences('allowed principals', whoCan.map(nameOf), allowed.map(nameOf))
+  }
+  if (whatCan && isSingle) yield* differences('held permissions', whatCan, heldBy(request, policy))
+  if (decision === undefined) return
+  if (explanation && explanation.decision.reason !== decision.reason)
+    yield `is explained as ${explanation.decision.reason}`
+  if (isWellFormed(request) === (decision.reason === 'malformed')) yield `is ${decision.reason}`
+  if (verdictOf(request, policy) === (decision.allowed ? 'deny' : 'allow'))
+    yield `is wrongly ${decision.reason}`
+  if (!isSingle) return
   const expected = policy.decide(request)
   if (decision.reason !== expected) yield `is ${decision.reason}, expected ${expected}`
   const allows = policy.matching('allow', request).map(({ id }) => id)
-  if (decision.allowed && !allows.includes(decision.rule ?? ''))
+  // A simulated binding without an ID gets one that the model does not know.
+  if (decision.allowed && !query.after && !allows.includes(decision.rule ?? ''))
     yield `names the binding ${decision.rule}`
+  if (explanation === undefined) return
   const fitting = explanation.considered.filter(
     ({ kind, verdict }) => kind === 'allow' && verdict === 'fits',
   )
@@ -82,22 +140,17 @@ function* singleProblems(
     !explanation.considered.some(({ rule }) => rule === decision.rule)
   )
     yield `is explained without ${decision.rule}`
-  if (whoCan !== undefined) {
-    const { ceiling: _, ...unscoped } = request
-    const allowed = policy.accounts.filter(
-      (principal) => policy.decide({ ...unscoped, principal }) === 'allowed',
-    )
-    yield* differences('allowed principals', whoCan.map(nameOf), allowed.map(nameOf))
-  }
-  if (whatCan !== undefined) {
-    const { principal, context, resource } = request
-    const held = policy
-      .bindingsOf(principal, context.nowMs)
-      .filter(({ scope }) => policy.isActive(principal) && isInScope(resource, scope))
-      .flatMap(({ id, role }) => policy.permissionsOf(role).map(() => id))
-    yield* differences('held permissions', whatCan, held)
-  }
 }
+
+/** Returns the ID of each of the principal's bindings at the resource, once for each permission of its role. */
+const heldBy = (
+  { principal, context, resource }: AuthorizationRequest,
+  policy: PolicyModel,
+): string[] =>
+  policy
+    .bindingsOf(principal, context.nowMs)
+    .filter(({ scope }) => policy.isActive(principal) && isInScope(resource, scope))
+    .flatMap(({ id, role }) => policy.permissionsOf(role).map(() => id))
 
 function* differences(
   what: string,
@@ -106,36 +159,4 @@ function* differences(
 ): Generator<string> {
   if (found.toSorted().join() !== expected.toSorted().join())
     yield `has the ${what} [${found}], expected [${expected}]`
-}
-
-/** A range is allowed only if all its keys are, and must be if one binding allows it and nothing restricts the action. */
-function* rangeProblems(
-  { allowed }: Decision,
-  request: AuthorizationRequest,
-  policy: PolicyModel,
-): Generator<string> {
-  const { principal, action, context, ceiling } = request
-  const { end = '', org: _org, project: _project, ...range } = request.resource
-  if (allowed) {
-    const keys = KEYS.filter((key) => key >= range.id && (end === '' || key < end))
-    const denied = keys.find(
-      (id) =>
-        policy.decide({ ...request, resource: policy.locate({ ...range, id }) }) !== 'allowed',
-    )
-    if (denied !== undefined) yield `is allowed, but its key "${denied}" is not`
-    return
-  }
-  const guardrails = policy.all('guardrail')
-  const denies = policy
-    .bindingsOf(principal, context.nowMs)
-    .filter(({ effect }) => effect === 'deny')
-  const isRestricted =
-    guardrails.some(({ kind }) => kind === 'ceiling') ||
-    (ceiling !== undefined && !permits(ceiling, request, false)) ||
-    [
-      ...guardrails.flatMap(({ permissions }) => permissions),
-      ...denies.flatMap(({ role }) => policy.permissionsOf(role)),
-    ].some(({ actions }) => actions.some((pattern) => matchesAction(pattern, action)))
-  if (!isRestricted && policy.matching('allow', request).length > 0)
-    yield 'is denied without a reason'
 }

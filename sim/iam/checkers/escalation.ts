@@ -4,7 +4,6 @@
  * make it. Between these bounds, IAM may either accept or refuse the change.
  */
 
-import type { ChangeAuthor } from '../../../src/api/iam/state/policy-cache.ts'
 import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import type {
   Binding,
@@ -24,6 +23,7 @@ import {
   type PolicyModel,
 } from './policy-model.ts'
 import { scopeOf } from './policy-records.ts'
+import type { Subject } from './verdict.ts'
 
 const FOREVER = Number.POSITIVE_INFINITY
 const EXPLICIT_ONLY = ['iam:role:bind', 'iam:role:escalate']
@@ -110,11 +110,7 @@ function grantsOf({ before, after, draft }: Write, nowMs: number): Grant[] {
 }
 
 /** A pattern includes another one if it matches that one's text, taking its wildcards as names. */
-export const includes = (
-  permissions: readonly Permission[],
-  action: string,
-  resource: string,
-): boolean =>
+const includes = (permissions: readonly Permission[], action: string, resource: string): boolean =>
   permissions.some(
     ({ actions, resources }) =>
       (EXPLICIT_ONLY.includes(action)
@@ -124,14 +120,26 @@ export const includes = (
           )) && resources.some((each) => matchesPath(each, resource)),
   )
 
+/** Whether the token scope `outer` permits all that `inner` does. An empty scope is unrestricted. */
+export function isScopeWithin(inner: string, outer: string): boolean {
+  const entries = (scope: string) => scope.split(' ').map((entry) => entry.split('@'))
+  const bounds = entries(outer).flatMap(([action = '', resource = '*']) => single(action, resource))
+  return (
+    outer === '' ||
+    entries(inner || `* ${EXPLICIT_ONLY.join(' ')}`).every(([action = '', resource = '*']) =>
+      includes(bounds, action, resource),
+    )
+  )
+}
+
 export class AuthorModel {
   readonly #policy: PolicyModel
-  readonly #author: ChangeAuthor
+  readonly #author: Subject
   readonly #nowMs: number
   readonly #bindings: readonly Binding[]
 
   /** `policy` is the one before the change. */
-  constructor(policy: PolicyModel, author: ChangeAuthor, nowMs: number) {
+  constructor(policy: PolicyModel, author: Subject, nowMs: number) {
     this.#policy = policy
     this.#author = author
     this.#nowMs = nowMs
@@ -184,12 +192,13 @@ export class AuthorModel {
   /** The level that owns a restriction which the author writes, if that is above the record's scope. */
   imposedBy({ of: kind, record: { id } }: PolicyRecord, verb: string): string | undefined {
     const { principal, sourceIp } = this.#author
-    const level = this.#policy.levelFor({
+    const allowing = this.#policy.levelFor({
       principal,
       action: `iam:${kind}:${verb}`,
       resource: { kind, id, ...scopeOf(id) },
       context: { nowMs: this.#nowMs, ...(sourceIp && { sourceIp }) },
     })
+    const level = Math.max(0, allowing)
     return level < levelOf(scopeOf(id)) ? ['system', 'org'][level] : undefined
   }
 
@@ -199,10 +208,10 @@ export class AuthorModel {
       bindings.flatMap(({ role }) => this.#policy.permissionsOf(role))
     const held = roles(
       this.#bindings.filter(
-        ({ effect, condition, expiresAt = FOREVER, scope: own }) =>
+        ({ effect, condition, expiresAt = FOREVER, scope: own, breakGlass }) =>
           effect === 'allow' &&
           !condition &&
-          expiresAt >= untilMs &&
+          (expiresAt >= untilMs || breakGlass) &&
           levelOf(own) <= level &&
           isInScope(target, own),
       ),

@@ -11,16 +11,27 @@ import type {
   ResourceRef,
   Scope,
 } from '../../../src/core/iam/types.ts'
-import type { Timeline } from '../../engine/checkers/timeline.ts'
-import { keyText } from '../../engine/checkers/timeline.ts'
-import { decodePolicyRecord } from '../../engine/world/decoders.ts'
 import { truthOf } from './conditions.ts'
+
+const READ_DATA = [
+  ...['chainfire:*:read', 'chainfire:*:watch', 'flare:*:read', 'flare:*:watch'],
+  ...['actor:*:read', 'actor:*:subscribe', 'iam:project:get'],
+]
 
 /** The actions of the built-in roles that the workloads use, on all resources. */
 export const BUILT_IN: Readonly<Record<string, readonly string[]>> = {
   SystemAdmin: ['*', 'iam:role:bind', 'iam:role:escalate'],
   SecurityAdmin: ['iam:*', 'audit:*', 'iam:role:bind'],
   OrgAdmin: ['*'],
+  ProjectAdmin: ['*'],
+  ProjectMember: [
+    ...READ_DATA,
+    'chainfire:kv:*',
+    'chainfire:lease:*',
+    'flare:row:*',
+    'actor:*:call',
+  ],
+  ProjectViewer: READ_DATA,
   OrgAuditor: ['iam:*:get', 'iam:*:list', 'iam:decision:ask'],
 }
 
@@ -37,6 +48,9 @@ export const ownerOf = ({ imposedBy, scope }: Binding | Guardrail): number =>
 export const isLive = ({ expiresAt = Number.POSITIVE_INFINITY }: Binding, nowMs: number): boolean =>
   nowMs < expiresAt
 
+/** Whether the resource is not a range, or is a range that can have only one key. */
+const isSingle = ({ id, end }: ResourceRef): boolean => end === undefined || end === `${id}\0`
+
 export function isInScope(
   resource: ResourceRef,
   { org, project, resource: attached }: Scope,
@@ -46,7 +60,7 @@ export function isInScope(
       (org ?? resource.org) === resource.org && (project ?? resource.project) === resource.project
     )
   const isSame =
-    attached.kind === resource.kind && attached.id === resource.id && resource.end === undefined
+    attached.kind === resource.kind && attached.id === resource.id && isSingle(resource)
   return isSame && org === resource.org && project === resource.project
 }
 
@@ -56,13 +70,26 @@ export const matchesAction = (pattern: string, action: string): boolean =>
 export const matchesPath = (pattern: string, path: string): boolean =>
   pattern.endsWith('*') ? path.startsWith(pattern.slice(0, -1)) : path === pattern
 
-/** For a range: whether the pattern matches both its first ID and the highest ID before its end. */
-function matchesResource(pattern: string, { kind, id, end }: ResourceRef): boolean {
-  if (end === undefined) return matchesPath(pattern, `${kind}/${id}`)
-  const last = `${end.slice(0, -1)}${end && String.fromCharCode(end.charCodeAt(end.length - 1) - 1)}\xff`
-  return (
-    pattern.endsWith('*') && [id, last].every((each) => matchesPath(pattern, `${kind}/${each}`))
-  )
+/** Converts a key from the text in a policy, which is UTF-8 with `\xNN` for other bytes, to Latin-1. */
+export const bytesOfKey = (text: string): string =>
+  /^[ -[\]-~]*$/.test(text)
+    ? text
+    : Buffer.from(text)
+        .toString('latin1')
+        .replace(/\\x(..)/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)))
+
+/** Returns the first key after all those with the prefix, or an empty text if there is none. */
+export const prefixEnd = (prefix: string): string =>
+  prefix.replace(/\xff+$/, '').replace(/.$/s, (last) => String.fromCharCode(last.charCodeAt(0) + 1))
+
+/** A pattern matches a range if it matches all of it. */
+function matchesResource(text: string, resource: ResourceRef): boolean {
+  const { kind, id, end = '' } = resource
+  const pattern = kind === 'key' ? bytesOfKey(text) : text
+  if (!matchesPath(pattern, `${kind}/${id}`)) return false
+  if (isSingle(resource)) return true
+  const limit = prefixEnd(pattern.slice(kind.length + 1, -1))
+  return pattern.endsWith('*') && (limit === '' || (end !== '' && end <= limit))
 }
 
 /** `ifUnknown` is the result for a condition that is unknown. */
@@ -79,33 +106,36 @@ export const permits = (
   )
 
 export class PolicyModel {
-  /** By `<kind>/<id>`. */
-  readonly records: Map<string, StoredRecord>
+  readonly #records: Map<string, StoredRecord>
+  /** The checkers ask for the records of a kind very often. */
+  readonly #byKind = new Map<RecordKind, unknown[]>()
 
   constructor(records: Iterable<[string, StoredRecord]>) {
-    this.records = new Map(records)
+    this.#records = new Map(records)
   }
 
-  /** The policy that the system group stored at a revision. */
-  static at(timeline: Timeline, revision: number): PolicyModel {
-    return new PolicyModel(
-      timeline.range('iam/', 'iam0', revision).flatMap(({ key, value, modRevision }) => {
-        const record = decodePolicyRecord(keyText(key), value)
-        return record
-          ? [[keyText(key).slice('iam/'.length), { ...record, revision: modRevision }]]
-          : []
-      }) as [string, StoredRecord][],
-    )
+  /** By `<kind>/<id>`. */
+  get records(): ReadonlyMap<string, StoredRecord> {
+    return this.#records
+  }
+
+  /** Writes a record, or deletes it. */
+  set(name: string, record: StoredRecord | undefined): void {
+    if (record === undefined) this.#records.delete(name)
+    else this.#records.set(name, record)
+    this.#byKind.clear()
   }
 
   get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined {
     return this.records.get(`${kind}/${id}`)?.record as RecordTypes[K] | undefined
   }
 
-  all<K extends RecordKind>(kind: K): RecordTypes[K][] {
-    return [...this.records.values()]
-      .filter(({ of }) => of === kind)
-      .map(({ record }) => record as RecordTypes[K])
+  all<K extends RecordKind>(kind: K): readonly RecordTypes[K][] {
+    const all =
+      this.#byKind.get(kind) ??
+      [...this.records.values()].filter(({ of }) => of === kind).map(({ record }) => record)
+    this.#byKind.set(kind, all)
+    return all as RecordTypes[K][]
   }
 
   get accounts(): PrincipalRef[] {
@@ -114,8 +144,34 @@ export class PolicyModel {
     )
   }
 
+  /** The accounts, and the federated principals that a binding or a group names. */
+  get principals(): PrincipalRef[] {
+    const named = [
+      ...this.all('binding').map(({ principal }) => principal),
+      ...this.all('group').flatMap(({ members }) => members),
+    ]
+    const ids = new Set(named.filter(({ kind }) => kind === 'federated').map(({ id }) => id))
+    return [...this.accounts, ...[...ids].map((id) => ({ kind: 'federated', id }) as const)]
+  }
+
+  /** The active accounts that have `SystemAdmin` on the system, without a condition or an expiry. */
+  get administrators(): PrincipalRef[] {
+    const isPermanent = ({ role, effect, scope, condition, expiresAt }: Binding): boolean =>
+      role === 'SystemAdmin' &&
+      effect === 'allow' &&
+      !scope.org &&
+      !scope.resource &&
+      !condition &&
+      !expiresAt
+    return this.accounts.filter(
+      (account) => this.isActive(account) && this.bindingsOf(account, 0).some(isPermanent),
+    )
+  }
+
+  /** A federated principal has no record, and is always active. */
   isActive({ kind, id }: PrincipalRef): boolean {
-    const record = kind === 'federated' ? undefined : this.get(kind, id)
+    if (kind === 'federated') return true
+    const record = this.get(kind, id)
     return record !== undefined && !record.deleted && !('disabled' in record && record.disabled)
   }
 
@@ -166,9 +222,13 @@ export class PolicyModel {
     )
   }
 
-  /** The highest level, which is the lowest number, at which a binding allows the request. */
+  /** The highest level, which is the lowest number, at which a binding allows the request. The bootstrap user's is above the system's. */
   levelFor(request: AuthorizationRequest): number {
-    return Math.min(...this.matching('allow', request).map(({ scope }) => levelOf(scope)))
+    return Math.min(
+      ...this.matching('allow', request).map(({ scope, breakGlass }) =>
+        breakGlass ? -1 : levelOf(scope),
+      ),
+    )
   }
 
   /** Decides a request for one resource. */

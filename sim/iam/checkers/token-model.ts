@@ -1,134 +1,246 @@
 /**
- * The reference model for credentials and sessions. The latest refresh token rotates the session.
- * The previous one returns the same successor during a grace period. Any older one ends the
- * session.
+ * A model of credentials, built from the responses that created them and the requests that may have ended them.
+ * It says when a node may accept a key or a token, and when it may reject one.
  */
 
-/** The documented grace period of a refresh token. */
-const GRACE_MS = 10_000
-/** The `max-staleness` of simulated nodes. */
-export const STALE_MS = 2000
-/** How long a disconnected node may keep using its cached records, with slack for clock drift. */
-export const STALE_US = STALE_MS * 1.2 * 1000
+import type { Permission, PrincipalRef } from '../../../src/core/iam/types.ts'
+import type {
+  AuthenticateRequest,
+  AuthenticateResponse,
+} from '../../../src/rpc/proto/etcdserverpb/auth.ts'
+import type * as wire from '../../../src/rpc/proto/iam/v1/token.ts'
+import {
+  type Attempt,
+  exchangeOf,
+  type IamHistory,
+  isRefused,
+  settledUs,
+} from '../workload/history.ts'
+import type { Interval, PolicyHistory } from './policy-history.ts'
+import { nameOf, type PolicyModel } from './policy-model.ts'
+import { Session } from './sessions.ts'
 
-/** Models whether a token or API key must be accepted, must be rejected, or may be either. */
-export class Validity {
-  /** The session or API key that this was derived from. Revoking the parent revokes this too. */
-  readonly parent: Validity | undefined
-  #revokedUs: number | undefined
-  /** The endpoint that revoked it, and so must reject it immediately. */
-  #revokedBy: object | undefined
-  #maybeRevoked = false
+export const ISSUE_TOKEN = 'iam.v1.IamToken/IssueToken'
+export const AUTHENTICATE = 'etcdserverpb.Auth/Authenticate'
+export const CREATE_CREDENTIAL = 'iam.v1.IamCredentials/CreateCredential'
 
-  constructor(parent?: Validity) {
-    this.parent = parent
-  }
-
-  /** True if no revocation was ever attempted. */
-  get isValid(): boolean {
-    return this.#revokedUs === undefined && !this.#maybeRevoked && (this.parent?.isValid ?? true)
-  }
-
-  /** The time at which its revocation was acknowledged. */
-  get revokedUs(): number | undefined {
-    return this.#revokedUs ?? this.parent?.revokedUs
-  }
-
-  /** Records a revocation attempt, which may take effect whatever its result. */
-  markMaybeRevoked(): void {
-    this.#maybeRevoked = true
-  }
-
-  /** Records an acknowledged revocation. */
-  markRevoked(nowUs: number, endpoint?: object): void {
-    this.#revokedUs ??= nowUs
-    this.#revokedBy ??= endpoint
-  }
-
-  /** Whether the endpoint must reject a request that was made at this time. */
-  mustBeRejected(endpoint: object, requestedUs: number): boolean {
-    const propagationUs = this.#revokedBy === endpoint ? 0 : STALE_US
-    const isRevoked = this.#revokedUs !== undefined && requestedUs > this.#revokedUs + propagationUs
-    return isRevoked || (this.parent?.mustBeRejected(endpoint, requestedUs) ?? false)
-  }
+/** A revocation. It cannot have taken effect before `fromUs`, and has certainly done so by `toUs`, which may be infinite. */
+export interface End extends Interval {
+  /** The node that has handled it. */
+  readonly node?: string | undefined
 }
 
-interface RefreshAttempt {
-  readonly generation: number
-  readonly token: string
-  readonly requestedUs: number
-  /** The refresh must succeed, unless the session ends before the response. */
-  readonly mustSucceed: boolean
-  /** If set, the reason why the refresh must fail. */
-  readonly mustFail: string | undefined
+/** The API key, key pair, session or bootstrap credential from which a credential derives. */
+export interface Origin {
+  /** The request that created it. The bootstrap credential has none. */
+  readonly created: Attempt | undefined
+  readonly keyId?: string
+  readonly session?: Session
+  /** The Unix time at which it expires. It may be infinite. */
+  readonly expiresMs: number
 }
 
-export class SessionModel {
-  readonly validity = new Validity()
-  /** Refresh tokens, starting with generation 1. */
-  readonly #tokens: string[] = []
-  /** When the latest token was first presented, and when the last rotation was acknowledged. */
-  #firstUsedUs: number | undefined
-  #rotatedUs = 0
-  /** Ensures that only one operation uses the session at a time. */
-  isBusy = false
+export interface Credential {
+  readonly principal: PrincipalRef
+  /** An empty scope is unrestricted. */
+  readonly scope: string
+  readonly origin: Origin
+  /** The text of an access token. */
+  readonly token?: string
+}
 
-  constructor(token: string) {
-    this.#tokens.push(token)
-  }
+export function principalNamed(name: string): PrincipalRef {
+  const [kind, ...path] = name.split('/')
+  return { kind, id: path.join('/') } as PrincipalRef
+}
 
-  get generation(): number {
-    return this.#tokens.length
-  }
+export const ceilingOf = (scope: string): Permission[] | undefined =>
+  scope === ''
+    ? undefined
+    : scope.split(' ').map((entry) => {
+        const [action = '', resource = '*'] = entry.split('@')
+        return { actions: [action], resources: [decodeURI(resource)] }
+      })
 
-  /**
-   * Starts a refresh and computes its allowed results. `skewMs` bounds the difference between wall
-   * clocks.
-   */
-  beginRefresh(generation: number, nowUs: number, skewMs: number): RefreshAttempt {
-    const sinceMs = (nowUs - (this.#firstUsedUs ?? nowUs)) / 1000
-    const isLast = generation === this.generation
-    if (isLast) this.#firstUsedUs ??= nowUs
-    return {
-      generation,
-      token: this.#tokens[generation - 1] as string,
-      requestedUs: nowUs,
-      // A lost response may have rotated the token, in which case it works only during the grace
-      // period.
-      mustSucceed: isLast && this.validity.isValid && sinceMs < GRACE_MS - skewMs,
-      mustFail: this.#failureReason(generation, nowUs, skewMs),
+/** Returns the interval in which a request to revoke something took effect, if it may have. */
+const endBy = (attempt: Attempt): End[] =>
+  isRefused(attempt)
+    ? []
+    : [
+        {
+          node: attempt.node,
+          fromUs: attempt.invokeUs,
+          toUs: attempt.failure ? Infinity : attempt.returnUs,
+        },
+      ]
+
+const possibleEndBy = (attempt: Attempt): End[] =>
+  endBy(attempt).map((end) => ({ ...end, toUs: Infinity }))
+
+export class TokenModel {
+  /** By each of their refresh tokens. */
+  readonly sessions = new Map<
+    string,
+    { readonly session: Session; readonly credential: Credential }
+  >()
+  readonly #history: IamHistory
+  readonly #policies: PolicyHistory
+  readonly #secrets = new Map<string, Credential>()
+  readonly #keyPairs = new Map<string, Credential>()
+  readonly #revocations: readonly Attempt[]
+  readonly #ends = new Map<Credential, readonly End[]>()
+
+  constructor(history: IamHistory, policies: PolicyHistory) {
+    this.#history = history
+    this.#policies = policies
+    this.#revocations = history.attempts.filter(({ method }) =>
+      /^iam.*\/(Revoke|Delete)/.test(method),
+    )
+    const origin = { created: undefined, expiresMs: Infinity }
+    this.#secrets.set(history.bootstrapCredential, {
+      principal: principalNamed('user/bootstrap'),
+      scope: '',
+      origin,
+    })
+    for (const attempt of history.attempts) {
+      if (attempt.method === CREATE_CREDENTIAL) this.#learnKey(attempt)
+      else if (attempt.method === ISSUE_TOKEN) this.#learnGrant(attempt)
+      else if (attempt.method === AUTHENTICATE) {
+        const { response } = exchangeOf<unknown, AuthenticateResponse>(attempt)
+        const proof = this.presentedBy(attempt)
+        if (proof && response)
+          this.#secrets.set(response.token, { ...proof, token: response.token })
+      }
     }
   }
 
-  #failureReason(generation: number, nowUs: number, skewMs: number): string | undefined {
-    if (this.validity.revokedUs !== undefined) return 'its session has ended'
-    if (generation < this.generation - 1) return 'its successor was used'
-    const sinceMs = (nowUs - this.#rotatedUs) / 1000
-    const isOld = generation === this.generation - 1 && sinceMs > GRACE_MS + skewMs
-    return isOld ? 'its grace period has expired' : undefined
-  }
-
-  /** Records the result of a refresh. Returns a description of the violation, if any. */
-  onAccepted(
-    { generation, mustFail }: RefreshAttempt,
-    successor: string,
-    nowUs: number,
-  ): string | undefined {
-    if (mustFail !== undefined) return `a refresh token was accepted although ${mustFail}`
-    const known = this.#tokens[generation]
-    if (known !== undefined && known !== successor) return 'a refresh token has two successors'
-    if (known === undefined) {
-      this.#tokens.push(successor)
-      this.#firstUsedUs = undefined
-      this.#rotatedUs = nowUs
+  /** Returns the credential in the metadata of an attempt, or in the request of a login. It is undefined unless it is genuine. */
+  presentedBy(attempt: Attempt): Credential | undefined {
+    if (attempt.method === AUTHENTICATE) {
+      const { name, password } = exchangeOf<AuthenticateRequest, unknown>(attempt).request
+      const found = this.#secrets.get(password)
+      return found && [nameOf(found.principal), found.principal.id].includes(name)
+        ? found
+        : undefined
     }
-    return undefined
+    if (attempt.method !== ISSUE_TOKEN) return this.#secrets.get(attempt.credential ?? '')
+    const { proof } = exchangeOf<wire.IssueTokenRequest, unknown>(attempt).request
+    if (proof?.$case === 'secret') return this.#secrets.get(proof.value)
+    if (proof?.$case === 'refreshToken') return this.sessions.get(proof.value)?.credential
+    const signed = this.#history.proofs.get(proof?.value ?? '')
+    return signed && 'keyId' in signed ? this.#keyPairs.get(signed.keyId) : undefined
   }
 
-  /** Records the result of a refresh. Returns a description of the violation, if any. */
-  onRejected({ mustSucceed }: RefreshAttempt, nowUs: number): string | undefined {
-    if (mustSucceed && this.validity.isValid) return 'a valid refresh token was rejected'
-    this.validity.markRevoked(nowUs)
-    return undefined
+  /** Whether a node whose records lag by `staleUs` may accept the credential, provided that its principal is active. */
+  mayBeValid(credential: Credential, interval: Interval, staleUs: number): boolean {
+    return (
+      this.#policies.clockRange(interval)[0] < credential.origin.expiresMs &&
+      this.endsOf(credential).every(({ toUs }) => toUs + staleUs > interval.fromUs)
+    )
+  }
+
+  /** Whether the attempt's node had already answered a request to revoke the credential. It must then reject it at once. */
+  wasRevokedAt(credential: Credential, { node, invokeUs }: Attempt): boolean {
+    return this.endsOf(credential).some((end) => end.node === node && end.toUs <= invokeUs)
+  }
+
+  /** Whether a node may reject the credential. It may not do so because it has yet to hear of it. */
+  mayBeInvalid(credential: Credential, interval: Interval, staleUs: number): boolean {
+    const { principal, origin } = credential
+    const fromUs = Math.max(interval.fromUs - staleUs, origin.created?.invokeUs ?? -Infinity)
+    return (
+      this.#policies.clockRange(interval)[1] >= origin.expiresMs ||
+      this.endsOf(credential).some((end) => end.fromUs <= interval.toUs) ||
+      this.#policies.during({ ...interval, fromUs }).some((policy) => !isUsable(principal, policy))
+    )
+  }
+
+  endsOf(credential: Credential): readonly End[] {
+    const ends =
+      this.#ends.get(credential) ??
+      this.#revocations.flatMap((each) => this.#endsBy(each, credential))
+    this.#ends.set(credential, ends)
+    return [...ends, ...(credential.origin.session?.reuses() ?? [])]
+  }
+
+  #endsBy(attempt: Attempt, { principal, origin, token }: Credential): End[] {
+    const request = (attempt.sent[0]?.body ?? {}) as {
+      token?: string
+      id?: string
+      principal?: string
+    }
+    switch (attempt.method) {
+      case 'iam.v1.IamToken/RevokeToken':
+        return request.token === token || origin.session?.has(request.token) ? endBy(attempt) : []
+      case 'iam.v1.IamCredentials/DeleteCredential':
+        return request.id === origin.keyId ? endBy(attempt) : []
+      case 'iam.v1.IamCredentials/RevokeAll':
+        return request.principal === nameOf(principal) ? this.#endIfOlder(origin, attempt) : []
+      case 'iam.v1.IamCredentials/DeleteIssuer':
+        if (!principal.id.startsWith(`${request.id}#`)) return []
+        // A key can be created for a subject whose issuer is missing, but does not work until the issuer is back.
+        return [
+          ...this.#endIfOlder(origin, attempt),
+          ...(origin.keyId ? possibleEndBy(attempt) : []),
+        ]
+      default:
+        return []
+    }
+  }
+
+  /** A request to revoke everything affects what was created before it. A login counts as such until its node has heard of the request. */
+  #endIfOlder({ created, session }: Origin, attempt: Attempt): End[] {
+    if (created === undefined || created.returnUs < attempt.invokeUs) return endBy(attempt)
+    const isNewer =
+      created.invokeUs > settledUs(attempt) + (session ? this.#policies.bounds.staleUs : 0)
+    return isNewer ? [] : possibleEndBy(attempt)
+  }
+
+  #learnKey(created: Attempt): void {
+    const { request, response } = exchangeOf<
+      wire.CreateCredentialRequest,
+      wire.CreateCredentialResponse
+    >(created)
+    if (response === undefined) return
+    const origin = { created, keyId: response.id, expiresMs: Number(request.expiresMs) || Infinity }
+    const credential = {
+      principal: principalNamed(request.principal),
+      scope: request.scope,
+      origin,
+    }
+    if (response.secret === '') this.#keyPairs.set(response.id, credential)
+    else this.#secrets.set(response.secret, credential)
+  }
+
+  #learnGrant(attempt: Attempt): void {
+    const { request, response } = exchangeOf<wire.IssueTokenRequest, wire.IssueTokenResponse>(
+      attempt,
+    )
+    const text = request.proof?.value ?? ''
+    if (request.proof?.$case === 'refreshToken')
+      this.sessions.get(text)?.session.add(attempt, text, response?.refreshToken)
+    const proof = this.presentedBy(attempt) ?? this.#beginSession(attempt, request, response)
+    if (proof === undefined || response === undefined) return
+    const { accessToken: token, refreshToken } = response
+    this.#secrets.set(token, { ...proof, scope: request.scope || proof.scope, token })
+    const { session } = proof.origin
+    if (session && refreshToken !== '')
+      this.sessions.set(refreshToken, { session, credential: proof })
+  }
+
+  #beginSession(
+    created: Attempt,
+    { proof, scope }: wire.IssueTokenRequest,
+    response: wire.IssueTokenResponse | undefined,
+  ): Credential | undefined {
+    const signed = this.#history.proofs.get(proof?.value ?? '')
+    if (signed === undefined || !('subject' in signed) || response === undefined) return undefined
+    const session = new Session(response.refreshToken, this.#policies.bounds.skewMs)
+    return { principal: signed.subject, scope, origin: { created, session, expiresMs: Infinity } }
   }
 }
+
+/** The bootstrap user counts only until another administrator exists. */
+export const isUsable = (principal: PrincipalRef, policy: PolicyModel): boolean =>
+  policy.isActive(principal) &&
+  (nameOf(principal) !== 'user/bootstrap' || policy.administrators.length === 0)

@@ -2,5 +2,5 @@ schedule: 1
 name: audit-flood-evicts
 seed: 1
 cluster: { nodes: 1, iam: true }
-workload: { clients: 1, watchers: 0, operations: 5, duration: 32s }
-timeline: []
+workload: { clients: 4, operations: 1000, think-time: 25ms }
+expect: { all-steps: false }

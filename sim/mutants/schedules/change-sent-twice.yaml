@@ -1,9 +1,9 @@
+# A write times out while the disks stall, and is committed afterwards.
 schedule: 1
 name: change-sent-twice
 seed: 2
 cluster: { iam: true }
-workload: { clients: 1, watchers: 0, operations: 5, duration: 32s }
+workload: { clients: 4, operations: 600, think-time: 40ms, in-flight: 4, tenants: true }
 timeline:
-  - { at: 0us, for: 12s, slow-disk: { node: all, sync: 50ms..200ms } }
-  - { at: 9s, crash: { node: follower, point: in-flight } }
+  - { at: 3s, every: 9s, until: 22s, for: 6s, stall-disk: { node: all } }
 expect: { all-steps: false }

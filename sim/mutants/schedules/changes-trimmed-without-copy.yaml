@@ -1,6 +1,6 @@
 schedule: 1
 name: changes-trimmed-without-copy
-seed: 2
+seed: 1
 cluster: { nodes: 1, iam: true }
-workload: { clients: 1, watchers: 0, operations: 5, duration: 16s }
-timeline: []
+workload: { clients: 4, operations: 300, think-time: 60ms, tenants: true }
+expect: { all-steps: false }

@@ -1,10 +1,9 @@
+# The first logins reach several nodes at once.
 schedule: 1
 name: keyring-overwritten
-seed: 18
+seed: 3
 cluster: { iam: true }
-workload: { clients: 1, watchers: 0, operations: 5 }
+workload: { clients: 4, operations: 60, think-time: 30ms }
 timeline:
-  - { at: 0us, for: 12s, slow-disk: { node: all, sync: 50ms..200ms } }
-  - { at: 5s, for: 12s, partition: { from: leader, to: rest } }
-  - { at: 9s, crash: { node: follower, point: in-flight } }
+  - { at: 0us, for: 12s, slow-disk: { node: all, sync: 5ms..50ms } }
 expect: { all-steps: false }

@@ -2,5 +2,5 @@ schedule: 1
 name: reuse-without-end
 seed: 2
 cluster: { nodes: 1, iam: true }
-workload: { clients: 1, watchers: 0, operations: 0 }
+workload: { clients: 4, operations: 500, think-time: 30ms }
 expect: { all-steps: false }

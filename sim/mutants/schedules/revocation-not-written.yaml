@@ -2,5 +2,5 @@ schedule: 1
 name: revocation-not-written
 seed: 1
 cluster: { nodes: 1, iam: true }
-workload: { clients: 1, watchers: 0, operations: 0 }
+workload: { clients: 4, operations: 500, think-time: 30ms }
 expect: { all-steps: false }

@@ -1,6 +1,7 @@
 /** A principal's key pair file. The private key is generated and used locally, and never sent. */
 
 import { randomUUID } from 'node:crypto'
+import type { RandomBytes } from '../../base/ports.ts'
 import { SKEW_SECONDS, signJwt } from '../../formats/iam/jwt.ts'
 import { importKeyPair, newPlainKeyPair } from '../../formats/iam/keys.ts'
 
@@ -15,20 +16,28 @@ export interface KeyFile {
   readonly d: string
 }
 
-export const newKeyFile = async (principal: string, issuer: string): Promise<KeyFile> => ({
+export const newKeyFile = async (
+  principal: string,
+  issuer: string,
+  randomBytes: RandomBytes = (length) => crypto.getRandomValues(new Uint8Array(length)),
+): Promise<KeyFile> => ({
   principal,
   issuer,
-  ...(await newPlainKeyPair((length) => crypto.getRandomValues(new Uint8Array(length)))),
+  ...(await newPlainKeyPair(randomBytes)),
 })
 
 export const publicKeyOf = ({ x }: KeyFile): Uint8Array =>
   new Uint8Array(Buffer.from(x, 'base64url'))
 
-/** Signs a JWT assertion (RFC 7523) that is valid for one minute. */
-export async function signAssertion(file: KeyFile): Promise<string> {
+/** Signs a JWT assertion (RFC 7523) that is valid for one minute. `nowMs` is the Unix time, and `jti` a unique ID. */
+export async function signAssertion(
+  file: KeyFile,
+  nowMs = Date.now(),
+  jti: string = randomUUID(),
+): Promise<string> {
   // Backdated, so that a node with a slow clock accepts it.
-  const iat = Math.floor(Date.now() / 1000) - SKEW_SECONDS / 2
+  const iat = Math.floor(nowMs / 1000) - SKEW_SECONDS / 2
   const { principal, issuer: aud } = file
-  const claims = { iss: principal, sub: principal, aud, iat, exp: iat + 60, jti: randomUUID() }
+  const claims = { iss: principal, sub: principal, aud, iat, exp: iat + 60, jti }
   return signJwt(claims, 'JWT', await importKeyPair(file))
 }

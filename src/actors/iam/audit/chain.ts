@@ -178,6 +178,7 @@ export class AuditChain {
       ...rows.slice(0, count).map(deletionOf),
     ])
     this.#firstSeq = start.seq + 1
+    context.mark('audit.log-trimmed')
     context.meter.count('plasma_audit_removed_total', count - moved)
     return true
   }

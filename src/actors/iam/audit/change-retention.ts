@@ -107,6 +107,7 @@ export class ChangeRetention {
       putOf(ADMIN_START_KEY, startRecord.encode(start)),
       deleteOf(ADMIN_CHAIN.from, adminKey(start.seq + 1)),
     ]
+    this.#context.mark('audit.changes-trimmed')
     this.#context.whenDurable(() => system.write(compare, ops, done))
   }
 

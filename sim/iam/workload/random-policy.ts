@@ -1,9 +1,7 @@
 /** Generates policy changes and requests from few names, so that rules overlap. Some are malformed. */
 
-import type { ChangeAuthor } from '../../src/api/iam/state/policy-cache.ts'
-import type { Operation } from '../../src/core/iam/policy/change.ts'
-import type { PolicyRecord, RecordKind } from '../../src/core/iam/policy/records.ts'
-import type { PolicyStore } from '../../src/core/iam/policy/store.ts'
+import type { Operation } from '../../../src/core/iam/policy/change.ts'
+import type { PolicyRecord, RecordKind } from '../../../src/core/iam/policy/records.ts'
 import type {
   AuthorizationRequest,
   Condition,
@@ -11,26 +9,21 @@ import type {
   PrincipalRef,
   ResourceRef,
   Scope,
-} from '../../src/core/iam/types.ts'
-import type { RandomStream } from '../engine/world/random.ts'
-import type { KeyRequest } from './checkers/credentials.ts'
-import { scopeOf } from './checkers/policy-records.ts'
+} from '../../../src/core/iam/types.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import { scopeOf } from '../checkers/policy-records.ts'
+import { ACCOUNTS, ADMIN_ACTIONS, AREAS, DATA_ACTIONS, FEDERATED, GROUPS, ROLES } from './names.ts'
 
-const user = (id: string) => ({ kind: 'user', id }) as const
-export const ROOT = user('root')
-const ACCOUNTS = [
-  ROOT,
-  user('ada'),
-  user('red/bob'),
-  user('blue/cy'),
-  { kind: 'service-account', id: 'red/web/ci' },
-] as const
-const GROUPS = ['staff', 'red/ops', 'red/web/devs', 'spare'].map(
-  (id) => ({ kind: 'group', id }) as const,
-)
-const ROLES = ['viewer', 'editor', 'red/custom', 'red/web/custom']
-const BUILT_IN = ['SystemAdmin', 'SecurityAdmin', 'OrgAdmin', 'OrgAuditor']
-const PROJECTS = ['red/web', 'red/db', 'blue/web']
+const UNKNOWN = { kind: 'user', id: 'unknown' } as const
+const BUILT_IN = [
+  'SystemAdmin',
+  'SecurityAdmin',
+  'OrgAdmin',
+  'OrgAuditor',
+  'ProjectMember',
+  'ProjectViewer',
+]
+const PROJECTS = AREAS.map(({ project }) => project)
 const PREFIXES = ['', 'red/', 'red/', 'red/web/', 'red/web/', 'blue/', 'blue/web/']
 
 const ACTIONS = [
@@ -39,6 +32,7 @@ const ACTIONS = [
   'store:key_2:get',
   'iam:binding:delete',
   'iam:guardrail:delete',
+  'chainfire:kv:read',
 ]
 const ACTION_PATTERNS = [
   ...ACTIONS,
@@ -50,15 +44,18 @@ const ACTION_PATTERNS = [
   'iam:*',
   'iam:guardrail:*',
   'iam:role:bind',
+  'chainfire:*',
+  'chainfire:kv:*',
+  'chainfire:lease:*',
+  'flare:*',
+  '*:*:write',
+  '*:*:watch',
+  '*:*:delete',
 ]
-const OWNED = ['key/a/*', 'key/b/*', 'key/c', 'key/a/1*']
+const OWNED = [...AREAS.flatMap(({ patterns }) => patterns), 'key/a/1*']
 const RESOURCE_PATTERNS = [
   ...OWNED,
-  '*',
-  '*',
-  '*',
-  '*',
-  '*',
+  ...Array.from({ length: 10 }, () => '*'),
   'vm/*',
   'vm/a*',
   'vm/a',
@@ -69,94 +66,41 @@ const RESOURCE_PATTERNS = [
 const KEYS = ['a', 'a/', 'a/1', 'a/2', 'a0', 'b/', 'b/1', 'b0', 'c', 'z']
 const ADDRESSES = ['10.1.2.3', '192.168.0.1', 'fd00::1', 'unknown']
 
-export const INITIAL_RECORDS: readonly PolicyRecord[] = [
-  ...['red', 'blue'].map((id) => ({ of: 'org', record: { id, title: '' } }) as const),
-  ...PROJECTS.map(
-    (id, i) =>
-      ({ of: 'project', record: { id, title: '', resources: OWNED.slice(i, i + 1) } }) as const,
-  ),
-  ...ACCOUNTS.map(({ kind, id }) => ({
-    of: kind,
-    record: { id, title: '', disabled: false, deleted: false },
-  })),
-  ...GROUPS.map(
-    ({ id }, i) =>
-      ({
-        of: 'group',
-        record: { id, title: '', deleted: false, members: ACCOUNTS.slice(i + 1, i + 3) },
-      }) as const,
-  ),
-  ...ROLES.map(
-    (id, i) =>
-      ({
-        of: 'role',
-        record: {
-          id,
-          title: '',
-          permissions: [{ actions: [ACTION_PATTERNS[i + 6] as string], resources: ['*'] }],
-        },
-      }) as const,
-  ),
-  ...(
-    [
-      ['root', ROOT, 'SystemAdmin'],
-      ['red/admin', user('ada'), 'OrgAdmin'],
-      ['red/web/admin', user('red/bob'), 'OrgAdmin'],
-      ['red/b1', user('red/web/ci'), 'editor'],
-      ['b1', user('blue/cy'), 'viewer'],
-    ] as const
-  ).map(([id, { id: name }, role]) => {
-    const principal = ACCOUNTS.find((each) => each.id === name) as PrincipalRef
-    return {
-      of: 'binding',
-      record: { id, principal, role, scope: scopeOf(id), effect: 'allow' },
-    } as const
-  }),
-]
-
 export class RandomPolicy {
   readonly #random: RandomStream
   readonly #nowMs: number
 
+  /** `nowMs` is a whole second, as the checkers expect of every time in a policy. */
   constructor(random: RandomStream, nowMs: number) {
     this.#random = random
     this.#nowMs = nowMs
   }
 
-  author(): ChangeAuthor | undefined {
-    if (this.#oneIn(10)) return undefined
-    const ceiling = this.#oneIn(10) ? [this.#permission(false)] : undefined
-    const sourceIp = this.#oneIn(2) ? this.#random.pick(ADDRESSES) : undefined
-    return { principal: this.#oneIn(4) ? ROOT : this.#random.pick(ACCOUNTS), ceiling, sourceIp }
-  }
-
-  /** An API key that `author` wants to create, and the credential that it presents. */
-  key(author: ChangeAuthor): Pick<KeyRequest, 'key' | 'presented'> {
+  /** Returns the scope of a key or a token. Many have most actions, which shows whether a call needs one of the others. */
+  tokenScope(): string {
     const random = this.#random
-    const principal = this.#oneIn(2) ? author.principal : random.pick(ACCOUNTS)
+    if (this.#oneIn(2)) return this.#rarely('', ['a:B'])
+    if (this.#oneIn(2)) return this.#mostOf([...DATA_ACTIONS, ...ADMIN_ACTIONS]).join(' ')
     const entry = () =>
-      `${random.pick(ACTION_PATTERNS)}${random.pick(['', `@${random.pick(RESOURCE_PATTERNS)}`])}`
-    const [soon, later] = [this.#nowMs + 1000, this.#nowMs + 2000]
-    return {
-      key: {
-        principal,
-        scope: this.#some(0, 2, entry).join(' '),
-        expiresMs: random.pick([0, soon, later]),
-      },
-      presented: {
-        untilMs: random.pick([soon, Number.POSITIVE_INFINITY]),
-        isRenewable: this.#oneIn(2),
-      },
-    }
+      `${random.pick(ACTION_PATTERNS)}${random.pick(['', `@${encodeURI(random.pick(RESOURCE_PATTERNS))}`])}`
+    return this.#some(1, 3, entry).join(' ')
   }
 
-  /** Mostly fits the records that exist. */
-  operation(records: PolicyStore): Operation {
-    const record = this.#record()
+  /** Gives most actions to one of the roles that are bound from the start. */
+  rights(): Operation {
+    const id = this.#random.pick(['editor', 'red/web/custom'])
+    const actions = this.#mostOf([...DATA_ACTIONS, ...(id === 'editor' ? ADMIN_ACTIONS : [])])
+    const record = { id, title: '', permissions: [{ actions, resources: ['*'] }] }
+    return { type: 'update', record: { of: 'role', record }, revision: 0 }
+  }
+
+  /** Mostly fits the records that exist. `revisions` has them by `KIND/ID`. */
+  operation(revisions: ReadonlyMap<string, number>): Operation {
+    const record = this.record()
     const { id } = record.record
-    const entry = records.entry(record.of, id)
-    if ((entry === undefined) !== this.#oneIn(15)) return { type: 'create', record }
-    const revision = this.#random.pick([0, 0, 0, entry?.revision ?? 0, this.#oneIn(4) ? 1 : 0])
+    const current = revisions.get(`${record.of}/${id}`)
+    if (id === '' || (current === undefined) !== this.#oneIn(15)) return { type: 'create', record }
+    const revision = this.#random.pick([0, 0, 0, current ?? 0, this.#oneIn(4) ? 1 : 0])
     const isDelete = this.#oneIn(record.of === 'guardrail' ? 2 : 4)
     return isDelete
       ? { type: 'delete', of: record.of, id, revision }
@@ -166,36 +110,62 @@ export class RandomPolicy {
   /** A key comes without its project. */
   request(): AuthorizationRequest {
     const random = this.#random
+    const { condition: _, ...ceiling } = this.#permission(false)
     return {
-      principal: this.#oneIn(30) ? user('unknown') : random.pick(ACCOUNTS),
+      principal: this.#oneIn(30) ? UNKNOWN : random.pick([...ACCOUNTS, ...FEDERATED]),
       action: this.#rarely(random.pick(ACTIONS), ['', 'a::b', 'a:b', 'a:b:', 'A:b:c']),
       resource: this.#resource(),
       context: {
         nowMs: this.#nowMs + random.pick([0, 0, 5000, 60_000, 3_600_000 * random.below(24)]),
         ...(this.#oneIn(2) && { sourceIp: random.pick(ADDRESSES) }),
-        ...(this.#oneIn(2) && { attributes: { mfa: this.#oneIn(2) } }),
+        ...(this.#oneIn(2) && { attributes: { mfa: random.pick(['yes', 'no']) } }),
       },
-      ...(this.#oneIn(8) && { ceiling: [this.#permission(false)] }),
+      ...(this.#oneIn(8) && { ceiling: [ceiling] }),
     }
   }
 
-  /** A condition, and a request for it. Two letters make a glob backtrack often. */
-  evaluation(): { condition: Condition; request: AuthorizationRequest } {
-    const request = this.request()
-    if (this.#oneIn(2)) return { condition: this.#condition(false), request }
+  /** Returns a new binding with a condition, and requests that depend on it. Two letters make a glob backtrack often. */
+  evaluation(): { binding: PolicyRecord; requests: AuthorizationRequest[] } {
     const text = (alphabet: string) =>
       this.#some(0, 6, () => this.#random.pick([...alphabet])).join('')
-    return {
-      condition: { key: 'resource.label.env', is: 'string-like', of: [text('ab**?')] },
-      request: { ...request, resource: { ...request.resource, labels: { env: text('ab') } } },
-    }
+    const glob = { key: 'resource.label.env', is: 'string-like', of: [text('ab**?')] } as const
+    const condition = this.#oneIn(2) ? this.#condition(false) : glob
+    const principal = FEDERATED[1] as PrincipalRef
+    const requests = this.#some(8, this.#oneIn(4) ? 150 : 16, () => {
+      const {
+        action,
+        context,
+        resource: { attributes: _, ...resource },
+      } = this.request()
+      return { principal, action, context, resource: { ...resource, labels: { env: text('ab') } } }
+    })
+    const record = {
+      id: 'trial',
+      principal,
+      role: 'OrgAdmin',
+      scope: {},
+      effect: 'allow',
+      condition,
+    } as const
+    return { binding: { of: 'binding', record }, requests }
+  }
+
+  /** Returns a valid condition, with any operator at its top. */
+  compoundCondition(): Condition {
+    const inner = () => this.#condition(false)
+    return this.#random.pick([
+      { all: [inner(), inner()] },
+      { any: [inner(), inner()] },
+      { not: inner() },
+      inner(),
+    ])
   }
 
   #resource(): ResourceRef {
     const random = this.#random
     const details = {
       ...(this.#oneIn(2) && { labels: { env: random.pick(['prod', 'preview', 'test']) } }),
-      ...(this.#oneIn(2) && { attributes: { size: random.pick([1, 2, 3, 'large']) } }),
+      ...(this.#oneIn(2) && { attributes: { size: random.pick([1, 2, 3, 'large', true, false]) } }),
       ...(this.#oneIn(2) && { owner: random.pick(ACCOUNTS).id }),
     }
     const [id = '', end = ''] = [random.pick(KEYS), random.pick(KEYS)].sort()
@@ -209,9 +179,12 @@ export class RandomPolicy {
     return { kind, id: this.#rarely(random.pick(['a', 'ab', 'b']), ['']), ...scope, ...details }
   }
 
-  #record(): PolicyRecord {
+  record(): PolicyRecord {
     const random = this.#random
-    const title = this.#rarely('', ['long '.repeat(60)])
+    const title = this.#rarely(random.pick(['', 'a title']), ['long '.repeat(60)])
+    // The server must ignore the fields that only it may set.
+    const forged = this.#oneIn(12) && ({ imposedBy: 'system' } as const)
+    const deleted = this.#oneIn(12)
     const named = (id: string): string =>
       this.#rarely(id, ['Not valid', 'green/x', 'red/none/x', 'red/web/x/y'])
     const kind = random.pick<RecordKind>([
@@ -231,7 +204,7 @@ export class RandomPolicy {
       'org',
     ])
     const principal = (): PrincipalRef =>
-      this.#rarely<PrincipalRef>(random.pick([...ACCOUNTS, ...GROUPS]), [user('unknown')])
+      this.#rarely<PrincipalRef>(random.pick([...ACCOUNTS, ...GROUPS, ...FEDERATED]), [UNKNOWN])
     const permissions = this.#rarely(
       this.#some(1, 2, () => this.#permission(true)),
       [[]],
@@ -241,7 +214,7 @@ export class RandomPolicy {
       case 'org':
         return { of: kind, record: { id: named(random.pick(['red', 'blue', 'grey'])), title } }
       case 'project': {
-        const resources = this.#some(0, 2, () => this.#rarely(random.pick(OWNED), ['*', 'key']))
+        const resources = this.#some(0, 3, () => this.#rarely(random.pick(OWNED), ['*', 'key']))
         return { of: kind, record: { id: named(random.pick(PROJECTS)), title, resources } }
       }
       case 'group':
@@ -250,7 +223,7 @@ export class RandomPolicy {
           record: {
             id: named(random.pick(GROUPS).id),
             title,
-            deleted: false,
+            deleted,
             members: this.#some(0, 3, principal),
           },
         }
@@ -267,24 +240,32 @@ export class RandomPolicy {
             scope: this.#scope(prefix),
             kind: this.#oneIn(4) ? 'ceiling' : 'deny',
             permissions,
+            ...forged,
           },
         }
       case 'binding':
         return {
           of: kind,
           record: {
-            id: this.#oneIn(25) && prefix === '' ? 'root' : named(`${prefix}b${random.below(3)}`),
+            id:
+              this.#oneIn(25) && prefix === ''
+                ? 'root'
+                : this.#rarely(named(`${prefix}b${random.below(3)}`), ['']),
             principal: principal(),
             role: random.pick([...ROLES, ...ROLES, ...BUILT_IN]),
             scope: this.#scope(prefix),
             effect: this.#oneIn(3) ? 'deny' : 'allow',
             ...(this.#oneIn(4) && { condition: this.#condition(true) }),
             ...(this.#oneIn(4) && { expiresAt: this.#nowMs + random.pick([0, 5000, 60_000]) }),
+            ...(forged && { ...forged, breakGlass: true }),
           },
         }
       default: {
         const { kind: of, id } = random.pick(ACCOUNTS)
-        return { of, record: { id: named(id), title, disabled: this.#oneIn(3), deleted: false } }
+        return {
+          of,
+          record: { id: named(id), title, disabled: this.#oneIn(3), deleted, ...forged },
+        }
       }
     }
   }
@@ -294,6 +275,7 @@ export class RandomPolicy {
       { kind: 'vm', id: 'a' },
       { kind: 'key', id: 'a/1' },
       { kind: 'key', id: 'z' },
+      { kind: 'namespace', id: 'web' },
     ]
     const resource =
       this.#oneIn(6) && this.#rarely(this.#random.pick(attached), [{ kind: 'vm', id: '' }])
@@ -301,15 +283,13 @@ export class RandomPolicy {
   }
 
   #permission(mayBeMalformed: boolean): Permission {
-    const patterns = (valid: readonly string[], malformed: readonly string[]): string[] => {
+    const patterns = (valid: readonly string[], malformed: readonly string[][]): string[] => {
       const chosen = this.#some(1, 2, () => this.#random.pick(valid))
-      return mayBeMalformed
-        ? this.#rarely(chosen, [[], ...malformed.map((each) => [each])])
-        : chosen
+      return mayBeMalformed ? this.#rarely(chosen, malformed) : chosen
     }
     return {
-      actions: patterns(ACTION_PATTERNS, ['compute:vm', 'a:b:c:*', 'a:B:c']),
-      resources: patterns(RESOURCE_PATTERNS, ['vm', 'vm/', 'vm/*a']),
+      actions: patterns(ACTION_PATTERNS, [[], ['compute:vm'], ['a:b:c:*'], ['a:B:c']]),
+      resources: patterns(RESOURCE_PATTERNS, [['vm'], ['vm/'], ['vm/*a']]),
       ...(this.#oneIn(3) && { condition: this.#condition(mayBeMalformed) }),
     }
   }
@@ -342,7 +322,8 @@ export class RandomPolicy {
         is: random.pick(['number-equals', 'number-below', 'number-above'] as const),
         of: 2,
       },
-      { key: 'request.attribute.mfa', is: 'bool', of: this.#oneIn(2) },
+      { key: 'request.attribute.mfa', is: 'string-equals', of: ['yes'] },
+      { key: 'resource.attribute.size', is: 'bool', of: this.#oneIn(2) },
       {
         key: 'request.ip',
         is: 'ip-in',
@@ -360,6 +341,10 @@ export class RandomPolicy {
       },
     ])
     return mayBeMalformed && this.#oneIn(12) ? random.pick(MALFORMED_CONDITIONS) : test
+  }
+
+  #mostOf(actions: readonly string[]): string[] {
+    return actions.filter(() => !this.#oneIn(4))
   }
 
   #some<T>(least: number, most: number, create: () => T): T[] {

@@ -1,0 +1,105 @@
+/** Checks the calls that exchange a credential for a token, and what `WhoAmI` says about a credential. */
+
+import type * as wire from '../../../src/rpc/proto/iam/v1/token.ts'
+import type { Violation } from '../../engine/report.ts'
+import { type Attempt, exchangeOf, isRefused, settledUs } from '../workload/history.ts'
+import { isScopeWithin } from './escalation.ts'
+import { intervalOf, type RunModel } from './model.ts'
+import { nameOf } from './policy-model.ts'
+import { AUTHENTICATE, ceilingOf, ISSUE_TOKEN, isUsable } from './token-model.ts'
+
+export function checkLogins(model: RunModel): Violation[] {
+  const sessions = new Set([...model.tokens.sessions.values()].map(({ session }) => session))
+  const problems = [
+    ...model.history.attempts.map((attempt) => [attempt, problemOf(attempt, model)] as const),
+    ...[...sessions].flatMap((session) => [...session.problems()]),
+  ]
+  return problems.flatMap(([attempt, problem]) =>
+    problem ? [model.violation('iam.tokens', attempt, problem)] : [],
+  )
+}
+
+export const isRejectedLogin = ({ method, failure }: Attempt): boolean =>
+  [ISSUE_TOKEN, AUTHENTICATE].includes(method) &&
+  /^iam: (denied|too-often)|authentication failed/.test(failure?.text ?? '')
+
+function problemOf(attempt: Attempt, model: RunModel): string | undefined {
+  if (attempt.method === 'iam.v1.IamToken/WhoAmI') return identityProblem(attempt, model)
+  if (attempt.method !== ISSUE_TOKEN && attempt.method !== AUTHENTICATE) return undefined
+  const { request, response } = exchangeOf<wire.IssueTokenRequest, wire.IssueTokenResponse>(attempt)
+  if (request.proof?.$case === 'outsideToken')
+    return federationProblem(attempt, request.proof.value, model)
+  const { tokens, policies } = model
+  const { staleUs } = policies.bounds
+  const interval = intervalOf(attempt)
+  const credential = tokens.presentedBy(attempt)
+  if (credential === undefined) return response && 'accepts a credential that was never issued'
+  if (isRejectedLogin(attempt))
+    return tokens.mayBeInvalid(credential, interval, staleUs)
+      ? undefined
+      : 'rejects a valid credential'
+  const isWithin = isScopeWithin(request.scope ?? '', credential.scope)
+  if (response === undefined)
+    return isWithin && attempt.failure?.text.includes('scope exceeds')
+      ? 'refuses a narrower scope'
+      : undefined
+  const isActive = policies
+    .during(interval, staleUs)
+    .some((policy) => isUsable(credential.principal, policy))
+  if (!isActive || !tokens.mayBeValid(credential, interval, staleUs))
+    return 'accepts a credential that has expired or was revoked'
+  if (request.scope && !isWithin) return 'issues a token with a wider scope'
+  const expiresMs =
+    1000 * claimsOf(response.accessToken ?? (response as { token?: string }).token).exp
+  const limitMs = credential.token
+    ? 1000 * claimsOf(credential.token).exp
+    : credential.origin.expiresMs
+  return expiresMs > limitMs ? 'issues a token that outlives its credential' : undefined
+}
+
+export const claimsOf = (token: string): { readonly exp: number; readonly jti: string } =>
+  JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())
+
+/** A genuine ID token must be accepted exactly while its issuer is registered. */
+function federationProblem(
+  attempt: Attempt,
+  token: string,
+  { history, policies }: RunModel,
+): string | undefined {
+  const proof = history.proofs.get(token)
+  if (proof === undefined || !('subject' in proof))
+    return attempt.failure ? undefined : 'accepts an invalid ID token'
+  const attemptsOf = (method: string): Attempt[] =>
+    history
+      .of<{ id: string }, unknown>(`iam.v1.IamCredentials/${method}`)
+      .filter(
+        ({ request, attempt }) =>
+          proof.subject.id.startsWith(`${request.id}#`) && !isRefused(attempt),
+      )
+      .map((each) => each.attempt)
+  /** Whether one of `done` had succeeded by `byUs`, and none of `undone` can have followed it. */
+  const isSettled = (done: Attempt[], undone: Attempt[], byUs: number): boolean =>
+    done.some(
+      ({ failure, invokeUs, returnUs }) =>
+        failure === undefined &&
+        returnUs < byUs &&
+        undone.every((other) => settledUs(other) < invokeUs || other.invokeUs > attempt.returnUs),
+    )
+  const [puts, deletions] = [attemptsOf('PutIssuer'), attemptsOf('DeleteIssuer')]
+  if (isRejectedLogin(attempt) && isSettled(puts, deletions, attempt.invokeUs))
+    return 'rejects a valid ID token'
+  return attempt.failure === undefined &&
+    isSettled(deletions, puts, attempt.invokeUs - policies.bounds.staleUs)
+    ? 'accepts a token of an issuer that was removed'
+    : undefined
+}
+
+function identityProblem(attempt: Attempt, { tokens }: RunModel): string | undefined {
+  const { response } = exchangeOf<unknown, wire.WhoAmIResponse>(attempt)
+  const credential = tokens.presentedBy(attempt)
+  if (response === undefined || credential === undefined) return undefined
+  const isSame =
+    response.principal === nameOf(credential.principal) &&
+    JSON.stringify(ceilingOf(response.scope)) === JSON.stringify(ceilingOf(credential.scope))
+  return isSame ? undefined : `names ${response.principal} with the scope "${response.scope}"`
+}

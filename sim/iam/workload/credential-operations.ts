@@ -1,0 +1,184 @@
+/** Operations that create, use and revoke keys, tokens and sessions. */
+
+import { newKeyFile, publicKeyOf, signAssertion } from '../../../src/client/iam/key-file.ts'
+import type { IssueTokenRequest } from '../../../src/client/iam/tokens.ts'
+import { nameOf } from '../checkers/policy-model.ts'
+import { outcomeOf } from './connection.ts'
+import { ISSUER, idToken } from './issuer.ts'
+import { ACCOUNTS, FEDERATED, ROOT } from './names.ts'
+import { type Context, type Operations, oneIn } from './operation.ts'
+import { damaged, NO_SECRET, type Secret } from './wallet.ts'
+
+const NO_KEY = new Uint8Array()
+
+/** Creates an unrestricted API key as `author`. */
+export async function createKey(
+  { connect }: Context,
+  author: Secret,
+  principal: string,
+): Promise<Secret> {
+  const request = { principal, label: '', scope: '', expiresMs: 0n, publicKey: NO_KEY }
+  const { id, secret: text } = await connect(author).tokens.createCredential(request)
+  return { text, principal, id }
+}
+
+/** Gives a new key to an account that has lost all its credentials. */
+async function replaceKey(context: Context): Promise<void> {
+  const { wallet, random } = context
+  const lacking = ACCOUNTS.map(nameOf).filter((principal) => !wallet.has(principal))
+  if (lacking.length > 0) wallet.add(await createKey(context, wallet.root, random.pick(lacking)))
+}
+
+const anyPrincipal = ({ random, secret }: Context): string =>
+  oneIn(random, 25)
+    ? random.pick(['user/unknown', 'group/staff', 'ada', ''])
+    : random.pick([secret.principal, nameOf(random.pick(ACCOUNTS))])
+
+async function createCredential(context: Context): Promise<void> {
+  const { random, wallet, policy, nowMs } = context
+  const { tokens } = context.connect(oneIn(random, 3) ? wallet.root : context.secret)
+  const principal = anyPrincipal(context)
+  const randomBytes = (length: number) => Uint8Array.from({ length }, () => random.below(256))
+  const file = oneIn(random, 4)
+    ? await newKeyFile(principal, (await tokens.whoAmI()).issuer, randomBytes)
+    : undefined
+  const { id, secret: text } = await tokens.createCredential({
+    principal,
+    label: random.pick(['', 'a label']),
+    scope: policy.tokenScope(),
+    expiresMs: oneIn(random, 2) ? 0n : BigInt(nowMs + 1000 * random.between(1, 8)),
+    publicKey: file ? publicKeyOf(file).subarray(oneIn(random, 20) ? 1 : 0) : NO_KEY,
+  })
+  if (file) wallet.keyFiles.push(file)
+  else wallet.add({ text, principal, id })
+}
+
+/** Keeps the access token, and returns the refresh token. */
+async function issue(
+  { connect, wallet, policy }: Context,
+  proof: IssueTokenRequest['proof'],
+  principal: string,
+): Promise<string> {
+  const grant = await connect(NO_SECRET).tokens.issue({ proof, scope: policy.tokenScope() })
+  wallet.add({ text: grant.accessToken, principal })
+  return grant.refreshToken
+}
+
+export const exchange = (
+  context: Context,
+  { text, principal } = context.secret,
+): Promise<unknown> => issue(context, { $case: 'secret', value: text }, principal)
+
+async function assert(context: Context): Promise<unknown> {
+  const { random, wallet, history } = context
+  if (wallet.keyFiles.length === 0) return createCredential(context)
+  const file = random.pick(wallet.keyFiles.slice(-4))
+  const signed = await signAssertion(file, context.nowMs, String(context.unique()))
+  history.proofs.set(signed, { keyId: file.kid })
+  const value = oneIn(random, 8) ? damaged(signed, random) : signed
+  return issue(context, { $case: 'assertion', value }, file.principal)
+}
+
+async function logIn(context: Context): Promise<void> {
+  const { random, wallet, history, nowMs } = context
+  const subject = random.pick(FEDERATED)
+  const name = subject.id.slice(subject.id.indexOf('#') + 1)
+  const valid = idToken(name, nowMs)
+  history.proofs.set(valid, { subject })
+  const mistake = random.pick([
+    { aud: 'other' },
+    { groups: [] },
+    { exp: 1 },
+    { iss: 'https://other' },
+  ])
+  const value = oneIn(random, 5)
+    ? random.pick([idToken(name, nowMs, mistake), damaged(valid, random)])
+    : valid
+  const principal = nameOf(subject)
+  const token = await issue(context, { $case: 'outsideToken', value }, principal)
+  wallet.sessions.push({ principal, tokens: [token] })
+}
+
+/** Uses a session's latest refresh token, sometimes from two processes at once. A thief sometimes uses an older one. */
+export async function refresh(
+  context: Context,
+  session = context.wallet.sessions.at(-1),
+): Promise<unknown> {
+  const { random } = context
+  if (session === undefined) return logIn(context)
+  const { principal, tokens } = session
+  const value = random.pick(oneIn(random, 5) ? tokens : tokens.slice(-1))
+  const use = async (): Promise<void> => {
+    const successor = await issue(context, { $case: 'refreshToken', value }, principal)
+    if (!tokens.includes(successor)) tokens.push(successor)
+  }
+  return Promise.all((oneIn(random, 4) ? [use(), use()] : [use()]).map(outcomeOf))
+}
+
+/** Revokes a credential. Then its holder presents it to the same node, or tries to keep access by creating a key at any node. */
+async function revoke(context: Context): Promise<unknown> {
+  const { random, wallet, connect, secret } = context
+  const target = wallet.pickLive(random)
+  const { text, id, principal } = target
+  const { tokens } = connect(oneIn(random, 2) ? secret : wallet.root)
+  await (id === undefined ? tokens.revoke(text) : tokens.deleteCredential({ principal, id }))
+  wallet.retire((each) => each === target)
+  if (oneIn(random, 2)) return tokens.whoAmI({ token: text })
+  return wallet.add(await createKey(context, target, principal))
+}
+
+async function logOut({ random, wallet, connect }: Context): Promise<void> {
+  const session = wallet.sessions.at(-random.between(1, 2))
+  await connect().tokens.revoke(random.pick(session?.tokens ?? ['no token']))
+}
+
+/** A thief who has one of the credentials tries to keep access, by creating another key. */
+async function revokeAll(context: Context): Promise<void> {
+  const { random, wallet, connect, secret } = context
+  const stolen = wallet.pickLive(random)
+  const { principal } = stolen
+  if (principal === nameOf(ROOT)) return
+  await connect(oneIn(random, 2) ? secret : wallet.root).tokens.revokeAll(principal)
+  wallet.retire((each) => each.principal === principal)
+  wallet.add(await createKey(context, stolen, principal))
+}
+
+/** The issuer of the federated users keeps its settings, but is sometimes removed for a moment. */
+async function administerIssuers({ random, connect, secret, wallet }: Context): Promise<unknown> {
+  const { tokens } = connect(oneIn(random, 2) ? secret : wallet.root)
+  const rarely = (usual: string, wrong: string): string => (oneIn(random, 8) ? wrong : usual)
+  const spare = {
+    ...ISSUER,
+    id: rarely('spare', 'Not valid'),
+    issuer: rarely('https://spare.example.com', 'no URL'),
+    audience: rarely('plasma', ''),
+    subjectClaim: random.pick(['', 'email']),
+    origins: [rarely('https://10.0.0.1:8443', 'no origin')],
+  }
+  return random.pick<() => Promise<unknown>>([
+    () => tokens.issuers(),
+    () => tokens.putIssuer(ISSUER),
+    () => tokens.putIssuer(spare),
+    () => tokens.putIssuer(spare),
+    () => tokens.deleteIssuer('spare'),
+    () => outcomeOf(tokens.deleteIssuer(ISSUER.id)).then(() => tokens.putIssuer(ISSUER)),
+  ])()
+}
+
+export const CREDENTIAL_OPERATIONS: Operations = {
+  replaceKey: [3, replaceKey],
+  createCredential: [4, createCredential],
+  listCredentials: [1, (context) => context.connect().tokens.credentials(anyPrincipal(context))],
+  exchange: [4, exchange],
+  assert: [1, assert],
+  logIn: [1, logIn],
+  refresh: [4, refresh],
+  revoke: [3, revoke],
+  logOut: [0.4, logOut],
+  revokeAll: [0.5, revokeAll],
+  whoAmI: [
+    3,
+    ({ connect, wallet, secret }) => connect(wallet.root).tokens.whoAmI({ token: secret.text }),
+  ],
+  administerIssuers: [1, administerIssuers],
+}
