@@ -13,6 +13,7 @@ import { ExpirySuite, generateExpirySchedule } from './expiry/suite.ts'
 import { FLARE_SUITES } from './flaredb/profiles.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
+import { IamSuite } from './iam/run.ts'
 import { generateLifetimeSchedule, runLifetime } from './lifetime/suite.ts'
 import { generatePlacementSchedule } from './placement/generate.ts'
 import {
@@ -82,6 +83,7 @@ export const runSchedule: RunSchedule = (schedule, options) => {
   if (schedule.workload.actors) {
     return runSuite((sim) => new DurableSuite(sim), withActors(schedule), options)
   }
+  if (schedule.cluster.iam) return runSuite((sim) => new IamSuite(sim), schedule, options)
   const Service = schedule.cluster.flare === undefined ? ChainfireSuite : FlareSuite
   return runSuite((sim) => new Service(sim), schedule, options)
 }

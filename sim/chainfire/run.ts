@@ -16,7 +16,6 @@ import type { RandomStream } from '../engine/world/random.ts'
 import { KEEP_REVISIONS } from '../engine/world/slices.ts'
 import type { World } from '../engine/world/world.ts'
 import { authWitnessOf } from '../etcd-auth/witness.ts'
-import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
 import { TicketWorkload } from '../membership/tickets.ts'
 import { SimulatedHost } from '../serving/host.ts'
 import { endpointOf } from '../serving/server.ts'
@@ -46,13 +45,13 @@ export class ChainfireSuite implements Suite {
   readonly #host: SimulatedHost
   readonly #workload: ChainfireWorkload
   /** The workloads that have their own clients and checkers. */
-  readonly #others: readonly (IamWorkload | TicketWorkload)[]
+  readonly #others: readonly TicketWorkload[]
   readonly #scripted: ScriptedClients
   readonly #scriptedRequests = new ScriptedRequests()
 
   constructor(sim: Simulation) {
     const { world, schedule } = sim
-    const { cluster, workload: spec } = schedule
+    const { workload: spec } = schedule
     const tight = spec.tightLimits && tightLimits(schedule, world.randomness.stream('limits', ''))
     const limits = { ...ETCD_LIMITS, ...WATCH_LIMITS, ...tight, slowMs: 0 }
     const host = new SimulatedHost(sim, { limits })
@@ -72,10 +71,7 @@ export class ChainfireSuite implements Suite {
       clock: host,
       perform: (call, node) => this.#perform(call, node),
     })
-    this.#others = [
-      ...(cluster.iam ? createIamWorkloads(this.#world, spec) : []),
-      ...(spec.tickets ? [new TicketWorkload(this.#world)] : []),
-    ]
+    this.#others = spec.tickets ? [new TicketWorkload(this.#world)] : []
   }
 
   /** The clients learn of an exit from their connections. */

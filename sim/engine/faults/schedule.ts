@@ -200,7 +200,7 @@ export interface WorkloadSpec {
   readonly leaseTtlUs?: readonly [low: number, high: number]
   /** If set, another client loads this many keys, and then makes requests that cover them all. */
   readonly largeKeys?: number
-  /** If true, IAM's workload is that of tenants, instead of the one of tokens and audit logs. */
+  /** If true, IAM's clients mostly change and query the policy. */
   readonly tenants?: boolean
   /** If true, an operator keeps reserving and cancelling places in the roster. */
   readonly reservations?: boolean

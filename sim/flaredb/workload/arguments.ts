@@ -27,6 +27,8 @@ export interface Style {
   readonly isSkewed: boolean
   /** Whether calls also use the fillers, and keys that nobody has used before. */
   readonly strays: boolean
+  /** Whether a caller often makes its next call at once, with the keys that it has just written. */
+  readonly followsUp: boolean
   readonly valueBytes: number
 }
 
@@ -39,6 +41,7 @@ export function chooseStyle(random: RandomStream): Style {
     hurries: toss(),
     isSkewed: toss(),
     strays: toss(),
+    followsUp: random.below(4) > 0,
     valueBytes: random.pick([0, 0, 60]),
   }
 }
@@ -94,11 +97,14 @@ export class Knowledge {
 const TTLS_MS = [1, 20, 150, 600, 2500, 8000, 3_600_000]
 
 export class Arguments {
+  /** While this is true, most keys are those of the latest write. */
+  isFollowingUp = false
   readonly #knowledge: Knowledge
   readonly #random: RandomStream
   readonly #client: string
   /** The keys of this caller's latest write. */
   #written: readonly string[] = []
+  #namespace: string | undefined
   #serial = 0
 
   constructor(knowledge: Knowledge, random: RandomStream, client: string) {
@@ -118,14 +124,17 @@ export class Arguments {
   /** Returns a namespace that is believed to be strong, or now and then one that may not be. */
   strongNamespace(): string {
     const { namespaces, otherMode } = this.#knowledge
+    if (this.isFollowingUp && this.#namespace !== undefined) return this.#namespace
     const usesOther = otherMode === 'strong' ? this.toss() : this.oneIn(12)
-    return (usesOther && namespaces.other) || namespaces.main
+    this.#namespace = (usesOther && namespaces.other) || namespaces.main
+    return this.#namespace
   }
 
   key(): string {
     const { keys, style } = this.#knowledge
     const random = this.#random
-    if (this.#written.length > 0 && this.oneIn(3)) return random.pick(this.#written)
+    if (this.#written.length > 0 && this.oneIn(3) !== this.isFollowingUp)
+      return random.pick(this.#written)
     if (style.strays && this.oneIn(6))
       return this.oneIn(8) ? this.newKey() : random.pick(keys.fillers)
     return random.pick(style.isSkewed && this.toss() ? keys.hot.slice(0, 2) : keys.hot)

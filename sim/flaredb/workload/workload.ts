@@ -226,8 +226,16 @@ export class FlareWorkload {
       while (isIdle()) await caller.sleep(IDLE_POLL_US)
       if (!takeOperation()) return
       await runOperation(random.pick(this.#surroundings.mix), caller, this.#surroundings)
-      if (this.#burstLength === 1) await caller.sleep(random.longTailed(0, thinkTimeUs * 16))
-      else await caller.sleep(count % this.#burstLength === 0 ? this.#untilNextBurstUs() : 0)
+      const { followsUp } = this.#shared.knowledge.style
+      caller.choose.isFollowingUp = followsUp && random.below(2) === 0
+      if (this.#burstLength > 1)
+        await caller.sleep(count % this.#burstLength === 0 ? this.#untilNextBurstUs() : 0)
+      else
+        await caller.sleep(
+          caller.choose.isFollowingUp
+            ? 0
+            : random.longTailed(0, thinkTimeUs * (followsUp ? 32 : 16)),
+        )
     }
   }
 
