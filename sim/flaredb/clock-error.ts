@@ -29,7 +29,8 @@ export function clockErrorMs({
     cluster.nodes >= 3 &&
     !mayShrink &&
     [...wrong].every((node) => names.includes(node))
-  if (wrong.size > 0 && !isMinority) return undefined
+  // A replica of an eventual namespace also serves while it is cut off, and then has only its own clock.
+  if (wrong.size > 0 && (!isMinority || cluster.flare?.tombstonesMs)) return undefined
   const skewsMs = names.map((name) => clocks[name]?.skewMs ?? 0)
   const driftPpm = Math.max(...names.map((name) => Math.abs(clocks[name]?.driftPpm ?? 0)))
   const latenciesUs = [...faults, ...network].map((each) =>

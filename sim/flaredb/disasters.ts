@@ -57,7 +57,7 @@ export async function restoreFrom(
   const end = world.reach?.during('flare.restored')
   await persist(caller, () => scanAll(caller, namespaces.main))
   // The clients take a moment to notice that the node is back.
-  await caller.sleep(1_000_000)
+  await caller.sleep(2_000_000)
   end?.()
 }
 
@@ -79,7 +79,7 @@ export async function recoverByForce(sim: Simulation, workload: FlareWorkload): 
     ask(caller, 'recover', () => caller.db.admin.recover(lost, { force, recreate: force }))
   await persist(caller, async () => {
     const plan = (await recover(true))?.result
-    if (plan !== undefined && plan.recoverableCount > 0n) {
+    if (plan !== undefined && plan.recoverableCount + plan.lostCount > 0n) {
       world.mark('flare.recovered-by-force', '')
       end ??= world.reach?.during('flare.recovered-by-force')
     }

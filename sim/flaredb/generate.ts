@@ -20,6 +20,7 @@ import {
   type Step,
   type WorkloadSpec,
 } from '../engine/faults/schedule.ts'
+import type { SimMark } from '../engine/marks.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { withClocks } from './generate-clocks.ts'
 import { undisturbed } from './undisturbed.ts'
@@ -74,6 +75,7 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
   const steps = [
     ...generateNodeFaults(randomness, cluster, changes, profile),
     ...generateRegionActions(randomness),
+    ...generateFlurries(randomness.stream('fault', 'flurries')),
     ...generateSlowReads(randomness, FAULT_WINDOW_US).flatMap((step) => [
       step,
       { ...step, fault: RACES },
@@ -184,6 +186,8 @@ function generateLimits(
     sessions: random.pick([2, 5, undefined, undefined]),
     merge: random.below(3) === 0,
     ...(isEventual && { tombstonesMs }),
+    // Only a region without other replicas can be lost altogether while the system group survives.
+    ...(random.below(3) === 0 && background.includes('forced-recovery') && { replicas: 1 }),
     ...(uncommittedBytes && { uncommittedBytes }),
   }
 }
@@ -280,6 +284,25 @@ function retarget(step: Step, random: RandomStream): Step {
 }
 
 const FLARE_ACTORS = ['timestamp-oracle', 'placement-driver', 'store']
+
+/** The first steps of events that the cluster begins by itself, or some time after a request. */
+const FIRST_STEPS: readonly SimMark[] = [
+  'region.prepare-merge',
+  'region.commit-merge',
+  'region.split',
+  'region.mode-seal',
+  'region.mode-convert',
+  'region.collected',
+  'region.session-evicted',
+]
+
+/** Makes many calls in the middle of some of those events. */
+const generateFlurries = (random: RandomStream): Step[] =>
+  FIRST_STEPS.map((mark) => ({
+    on: { mark, occurrence: random.between(1, 6) },
+    ...{ atUs: 0, forUs: 1 },
+    fault: { kind: 'probe', node: 'trigger', calls: 'flurry', intervalUs: SECOND },
+  }))
 
 function generateRegionActions(randomness: Randomness): Step[] {
   return REGION_ACTIONS.flatMap((action) => {

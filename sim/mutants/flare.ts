@@ -101,6 +101,12 @@ export const FLARE = [
       'next: composeTs(startMs, 0), endMs',
       'next: composeTs(0, 0), endMs',
     ),
+    // The wait for the end of the window would hide the bug.
+    edit(
+      'core/flaredb/oracle/allocator.ts',
+      'return wallMs < startMs && startMs',
+      'return wallMs < 0 && startMs',
+    ),
   ),
   mutant(
     'oracle-does-not-confirm',
@@ -343,7 +349,11 @@ export const FLARE = [
   mutant(
     'scan-cache-hides-old-versions',
     'a scan of an old snapshot reads a key that has changed since then from disk',
-    edit('core/flaredb/region/read/scan-cache.ts', 'row.commitTs > readTs || ', ''),
+    edit(
+      'core/flaredb/region/read/scan-cache.ts',
+      'if (row.commitTs > readTs || ',
+      'if (row.commitTs > readTs) return true\n      if (',
+    ),
     WITHOUT_SCAN_CHECK,
   ),
   mutant(

@@ -30,7 +30,7 @@ export const SERVICES: readonly Service[] = [
       restore: ['flare.restored'],
       recover: ['flare.recovered-by-force'],
     },
-    seeds: { requests: 100, flare: 40, mode: 30, eventual: 20, feed: 20 },
+    seeds: { requests: 100, flare: 40, mode: 30, eventual: 20, feed: 20, placement: 6 },
     code: { client: ['src/client/flaredb'], handlers: ['src/api/flaredb'] },
   },
 ]

@@ -10,7 +10,6 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { promisify } from 'node:util'
 import { formatFailure, isEffective } from '../../sim/engine/report.ts'
-import { SERVICES } from '../../sim/iam/workload/services.ts'
 import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
 
 const SEED = join(import.meta.dirname, '../../sim/seed.ts')
@@ -18,18 +17,13 @@ const SEED = join(import.meta.dirname, '../../sim/seed.ts')
 it('IAM seeds pass, at least half are effective, and a fresh process produces the same trace', async () => {
   const replay = promisify(execFile)(process.execPath, [SEED, '1', 'iam'])
   const hashes: string[] = []
-  const called = new Set<string>()
   let effective = 0
   for (const seed of [1, 2, 3, 4]) {
-    const report = await runSchedule(scheduleForSeed(seed === 4 ? 'tenants' : 'iam', seed), {
-      reach: SERVICES,
-    })
+    const report = await runSchedule(scheduleForSeed(seed === 4 ? 'tenants' : 'iam', seed))
     assert.equal(report.verdict, 'pass', formatFailure(report))
-    for (const method of Object.keys(report.reach ?? {})) called.add(method)
     hashes.push(report.hash)
     if (isEffective(report)) effective++
   }
-  assert.ok(called.size > 80, `only ${called.size} methods were called`)
   assert.ok(effective >= 2, `only ${effective} runs were effective`)
   assert.equal((await replay).stdout.split(' ')[2], hashes[0])
 })

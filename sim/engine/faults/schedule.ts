@@ -431,7 +431,7 @@ export type Fault =
   | {
       readonly kind: 'probe'
       readonly node: Target
-      readonly calls: 'reads' | 'races' | 'hot-key'
+      readonly calls: 'reads' | 'races' | 'hot-key' | 'flurry'
       readonly intervalUs: number
     }
   /** Pauses the workload, so that groups become quiescent. */

@@ -83,7 +83,7 @@ const flare = mapping<FlareSpec>({
   ),
   collectEveryMs: optional(
     'collect-every',
-    milliseconds(1000, YEAR_MS),
+    milliseconds(100, YEAR_MS),
     'How often the safe point of garbage collection advances. Default: 1m',
   ),
   sessions: optional(

@@ -2,7 +2,6 @@
 
 import type { Violation } from '../../engine/report.ts'
 import { UNAVAILABLE } from '../served-calls.ts'
-import { SHORTEST_TIMEOUT_MS } from '../workload/caller.ts'
 import {
   type Failure,
   type FlareCall,
@@ -69,12 +68,8 @@ function isAllowed(
   const wasReset = namespacesOf(call).some(
     (namespace) => context.ledger.lossesOf(namespace).length > 0,
   )
-  // The outcome of a transaction may be gone with a dropped namespace.
-  if (
-    reason === 'undetermined' &&
-    context.isUndisturbed &&
-    !(wasChanged('drop') && 'startTs' in call)
-  )
+  // The outcome of a write may be gone with a dropped namespace.
+  if (reason === 'undetermined' && context.isUndisturbed && !wasChanged('drop'))
     return mayBeInterrupted(context, call)
   if (UNAVAILABLE.includes(reason)) return true
   if (call.type === 'other' && call.mustFail)
@@ -112,14 +107,15 @@ function isAllowed(
 /** Without faults, a write is undetermined only if its client has stopped waiting: at its deadline, or because it was closed. */
 function mayBeInterrupted(
   { calls }: Context,
-  { client, invokeUs, returnUs = Infinity }: FlareCall,
+  { client, invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall,
 ): boolean {
   const isClosing = (other: FlareCall): boolean =>
     other.client === client &&
     other.method === 'close' &&
     invokeUs <= other.invokeUs &&
     other.invokeUs <= returnUs
-  return returnUs - invokeUs >= SHORTEST_TIMEOUT_MS * 900 || calls.some(isClosing)
+  // A server may keep half of the time for sending its response.
+  return returnUs - invokeUs >= timeoutMs * 400 || calls.some(isClosing)
 }
 
 /** Whether the oldest timestamp that the call needs may be below the safe point, or from before its namespace was created. */

@@ -53,12 +53,11 @@ function* checkRate({ calls, clockErrorMs }: Context): Generator<Violation> {
   const [behind] = issued.toSorted((a, b) => offsetMs(a, a.invokeUs) - offsetMs(b, b.invokeUs))
   if (ahead === undefined || behind === undefined) return
   const gapMs = Math.round(offsetMs(ahead, ahead.returnUs) - offsetMs(behind, behind.invokeUs))
-  const effect = ahead.invokeUs > behind.invokeUs ? 'early' : 'late'
   if (gapMs > clockErrorMs)
     yield finding(
       'expiry',
       ahead,
-      `got a timestamp that was ${gapMs} ms further ahead of true time than that of ${behind.client}, so keys expire that much too ${effect}`,
+      `got a timestamp that was ${gapMs} ms further ahead of true time than that of ${behind.client}, so TTLs are wrong by that much`,
       undefined,
       behind,
     )

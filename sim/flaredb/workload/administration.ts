@@ -81,9 +81,10 @@ export async function changeRegion(caller: Caller): Promise<void> {
   await ask(caller, action, actions[action])
 }
 
-/** Makes one of the calls that only report on the cluster. */
+/** Makes some of the calls that change no data. */
 export async function inspect(caller: Caller): Promise<unknown> {
   const { db, random } = caller
+  const { host } = caller.shared
   const { main } = caller.shared.knowledge.namespaces
   const region = (await listRegions(caller)).at(random.below(4))?.id ?? 1n
   const lacksMain = (names: readonly string[]) =>
@@ -93,7 +94,7 @@ export async function inspect(caller: Caller): Promise<unknown> {
       ask(
         caller,
         method,
-        () => db.admin.namespaces(),
+        () => db.admin.namespaces(random.pick([undefined, main])),
         (all) => lacksMain(all.map(({ name }) => name)),
       ),
     'Admin.ListNamespaceModes': (method) =>
@@ -120,6 +121,8 @@ export async function inspect(caller: Caller): Promise<unknown> {
           'the page has the wrong regions',
       ),
     stores: (method) => ask(caller, method, () => db.admin.stores()),
+    setStore: (method) =>
+      ask(caller, method, () => db.admin.setStore(host.nameOf(random.pick(host.endpoints)), 'up')),
     explain: (method) => ask(caller, method, () => db.admin.explain(region)),
     recover: (method) => ask(caller, method, () => db.admin.recover()),
     digest: (method) =>
@@ -139,8 +142,7 @@ export async function inspect(caller: Caller): Promise<unknown> {
         },
       ),
   }
-  const [method, call] = random.pick(Object.entries(calls))
-  return call(method)
+  return Promise.all(random.subset(Object.entries(calls)).map(([method, call]) => call(method)))
 }
 
 const changeNamespace = (

@@ -29,6 +29,8 @@ export interface Style {
   readonly strays: boolean
   /** Whether a caller often makes its next call at once, with the keys that it has just written. */
   readonly followsUp: boolean
+  /** Whether background work often begins together with many calls. */
+  readonly flurries: boolean
   readonly valueBytes: number
 }
 
@@ -41,6 +43,7 @@ export function chooseStyle(random: RandomStream): Style {
     hurries: toss(),
     isSkewed: toss(),
     strays: toss(),
+    flurries: random.below(4) > 0,
     followsUp: random.below(4) > 0,
     valueBytes: random.pick([0, 0, 60]),
   }

@@ -26,7 +26,10 @@ export interface CallerOptions {
 }
 
 /** The fields of a call that the caller chooses. */
-type Invocation<Call> = Omit<Call, 'client' | 'node' | 'invokeUs' | 'returnUs' | 'outcome'>
+type Invocation<Call> = Omit<
+  Call,
+  'client' | 'node' | 'timeoutMs' | 'invokeUs' | 'returnUs' | 'outcome'
+>
 export type CallOf<Type extends FlareCall['type']> = Extract<FlareCall, { type: Type }>
 type ResultOf<Call extends FlareCall> = Exclude<Call['outcome'], Failure | undefined>
 
@@ -52,9 +55,8 @@ type Send = <S extends Service, Name extends keyof S['methods'] & string>(
   request: MessageOf<S, Name, 'requestType'>,
 ) => Promise<MessageOf<S, Name, 'responseType'>>
 
-/** It ends many calls while a server still works on them. */
-export const SHORTEST_TIMEOUT_MS = 600
-const TIMEOUTS_MS = [10_000, 10_000, 5000, SHORTEST_TIMEOUT_MS]
+/** The short ones end many calls while a server still works on them. */
+const TIMEOUTS_MS = [10_000, 10_000, 5000, 600, 60]
 
 export class Caller {
   readonly name: string
@@ -65,6 +67,7 @@ export class Caller {
   db!: FlareClient
   /** The retry loop under `db`, for the RPCs and fields that `db` does not offer. */
   #calls!: Calls
+  #timeoutMs = 0
   readonly #options: CallerOptions
 
   constructor(shared: Shared, name: string, options: CallerOptions = {}) {
@@ -122,7 +125,13 @@ export class Caller {
   ): CallOf<Type> {
     const { host, history } = this.shared
     const open = { node: host.nodeOf(this.name), returnUs: undefined, outcome: undefined }
-    const call = { client: this.name, ...invocation, invokeUs: host.nowUs, ...open }
+    const call = {
+      client: this.name,
+      ...invocation,
+      invokeUs: host.nowUs,
+      timeoutMs: this.#timeoutMs,
+      ...open,
+    }
     history.calls.push(call as unknown as FlareCall)
     return call as unknown as CallOf<Type>
   }
@@ -140,6 +149,7 @@ export class Caller {
     const rotated = [...host.endpoints.slice(first), ...host.endpoints.slice(0, first)]
     const { endpoints = rotated, isPatient = false } = this.#options
     const timeoutMs = !isPatient && knowledge.style.hurries ? random.pick(TIMEOUTS_MS) : 10_000
+    this.#timeoutMs = timeoutMs
     const sessions = isPatient || random.below(4) > 0
     const environment = host.environmentOf(this.name)
     this.db = new FlareClient({ endpoints, timeoutMs, sessions }, environment)

@@ -43,6 +43,8 @@ interface BaseCall<Result> {
   /** The node that got the call's last request. */
   node: string | undefined
   readonly invokeUs: number
+  /** How long the client waits for each request. */
+  readonly timeoutMs?: number
   /** It is undefined, like `outcome`, until the call returns. */
   returnUs: number | undefined
   outcome: Result | Failure | undefined

@@ -36,7 +36,7 @@ const OPERATIONS: Readonly<Record<FlareOperation, readonly [weight: number, Oper
   'compare-and-set': [4, compareAndSet],
   batch: [6, batch],
   'delete-range': [
-    2,
+    3,
     (caller, { mix }) =>
       deleteRange(caller, mix.includes('append') ? caller.shared.knowledge.keys.lists : []),
   ],

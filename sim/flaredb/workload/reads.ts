@@ -124,7 +124,7 @@ export async function scan(caller: Caller, at?: bigint): Promise<unknown> {
 export async function checksum(caller: Caller): Promise<unknown> {
   const { choose, db } = caller
   const namespace = choose.strongNamespace()
-  const { given, range } = choose.range()
+  const { given, range } = choose.toss() ? choose.range() : { given: {}, range: ALL_KEYS }
   const at = choose.toss() ? undefined : await someTimestamp(caller)
   const invocation = { type: 'checksum', namespace, range, at } as const
   if (!choose.oneIn(4))

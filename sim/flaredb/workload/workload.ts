@@ -6,7 +6,7 @@
  */
 
 import type { ClientHost } from '../../clients/host.ts'
-import type { FlareBackground, WorkloadSpec } from '../../engine/faults/schedule.ts'
+import type { FaultOf, FlareBackground, WorkloadSpec } from '../../engine/faults/schedule.ts'
 import {
   changeRegion,
   createNamespace,
@@ -44,6 +44,8 @@ const IDLE_POLL_US = 150_000
 const SUBSCRIBERS = 2
 /** In some seeds, callers make this many calls without a pause, all at the same time. They then rest for that much longer. */
 const BURST_LENGTHS = [1, 1, 4, 16]
+const FLURRY_LANES = 6
+const FLURRY_CALLS = 3
 const NEEDS_OTHER_NAMESPACE: readonly FlareBackground[] = [
   'second-namespace',
   'eventual',
@@ -167,8 +169,9 @@ export class FlareWorkload {
   }
 
   /** Makes calls through one node, without waiting for them. Ordinary callers would soon all be stuck on a faulty node. */
-  probe(endpoint: string, calls: 'reads' | 'races' | 'hot-key'): void {
+  probe(endpoint: string, calls: FaultOf<'probe'>['calls']): void {
     if (!this.#isStarted) return
+    if (calls === 'flurry') return this.#flurry()
     const name = `probe-${this.#shared.host.nameOf(endpoint)}`
     const caller = this.#probes.get(name) ?? this.newCaller(name, [endpoint])
     const { hot, fillers } = this.keys
@@ -225,7 +228,7 @@ export class FlareWorkload {
     for (let count = 1; ; count++) {
       while (isIdle()) await caller.sleep(IDLE_POLL_US)
       if (!takeOperation()) return
-      await runOperation(random.pick(this.#surroundings.mix), caller, this.#surroundings)
+      await this.#runOne(caller)
       const { followsUp } = this.#shared.knowledge.style
       caller.choose.isFollowingUp = followsUp && random.below(2) === 0
       if (this.#burstLength > 1)
@@ -237,6 +240,26 @@ export class FlareWorkload {
             : random.longTailed(0, thinkTimeUs * (followsUp ? 32 : 16)),
         )
     }
+  }
+
+  /** A follow-up ignores the weights, so that every operation often comes straight after every other. */
+  async #runOne(caller: Caller): Promise<void> {
+    const { mix } = this.#surroundings
+    const name = caller.random.pick(caller.choose.isFollowingUp ? [...new Set(mix)] : mix)
+    await runOperation(name, caller, this.#surroundings)
+  }
+
+  /** Lets all callers make a few calls at once. Most events take a millisecond, so calls at random times would seldom meet them. */
+  #flurry(): void {
+    const makeCalls = async (caller: Caller): Promise<void> => {
+      for (let left = FLURRY_CALLS; left > 0 && this.#options.takeOperation(); left--)
+        await this.#runOne(caller)
+    }
+    const lanes = Array.from(
+      { length: FLURRY_LANES },
+      (_, i) => this.#callers[i % this.#callers.length],
+    )
+    for (const caller of lanes) if (caller) this.spawn(caller.name, () => makeCalls(caller), true)
   }
 
   #untilNextBurstUs(): number {
@@ -280,11 +303,10 @@ export class FlareWorkload {
     const loop = async (): Promise<void> => {
       for (;;) {
         await host.sleep(name, random.below(maxSeconds * SECOND))
-        // The work would seldom meet a call if it began between two bursts.
-        if (this.#burstLength > 1 && random.below(2) === 0)
-          await host.sleep(name, this.#untilNextBurstUs())
         if (this.#isStopped) return
-        if (!this.#options.isIdle()) await work()
+        if (this.#options.isIdle()) continue
+        if (this.#shared.knowledge.style.flurries && random.below(2) === 0) this.#flurry()
+        await work()
       }
     }
     this.spawn(name, loop, true)

@@ -1,6 +1,12 @@
+# Commits are late, so readers meet their locks and push them.
 schedule: 1
 name: commit-below-reader
-seed: 6
-cluster: { compact-entries: 20, flare: { split-size: 12KiB, keep-versions: 2s, timestamp-window: 300ms } }
-workload: { clients: 10, watchers: 0, keys: 3, operations: 272, duration: 7s, think-time: 60ms, late: { share: 10%, by: 1ms..300ms } }
-expect: { all-steps: false }
+seed: 1
+cluster: { nodes: 1, flare: { split-size: 2KiB } }
+workload:
+  clients: 10
+  keys: 6
+  duration: 7s
+  think-time: 60ms
+  mix: [transfer, get-past, scan-past]
+  late: { share: 30%, by: 100ms..900ms }

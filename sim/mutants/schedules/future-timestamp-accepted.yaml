@@ -1,8 +1,9 @@
-# Without cluster time, n2 stamps its rows with a wall clock that is 2 s ahead.
+# n2 is cut off, so it comes to trust its own clock, which is ahead. It stamps its rows with that time.
 schedule: 1
-name: an eventual replica writes in the future
+name: future-timestamp-accepted
 seed: 1
 cluster: { flare: { split-size: 64KiB, keep-tombstones: 60m } }
-clocks: { n2: { skew: 2s } }
-workload: { clients: 3, keys: 2, mix: [eventual-write, eventual-write, eventual-read], duration: 5s, think-time: 100ms, background: [eventual] }
-timeline: []
+workload: { clients: 6, keys: 2, duration: 10s, think-time: 100ms, mix: [eventual-write], background: [eventual] }
+timeline:
+  - { at: 2s, for: 7s, partition: { from: n2, to: rest } }
+  - { at: 2s, clock: { node: n2, jump: 10s } }

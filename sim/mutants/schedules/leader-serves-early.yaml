@@ -1,14 +1,10 @@
+# Leaders move while their logs have entries that the next leader has not applied.
 schedule: 1
 name: leader-serves-early
-seed: 4
-cluster: { compact-entries: 20, flare: { split-size: 12KiB, keep-versions: 2s, timestamp-window: 300ms } }
-workload: { clients: 10, keys: 3, operations: 233, think-time: 60ms, late: { share: 10%, by: 1ms..300ms } }
+seed: 1
+cluster: { flare: { split-size: 1MiB } }
+workload: { clients: 20, keys: 36, duration: 5s, think-time: 30ms, mix: [put, compare-and-set, get, transfer] }
 timeline:
-  - { at: 1s, for: 7s, slow-disk: { node: all, sync: 1ms..20ms } }
-  - { at: 2s, region: { action: split, tries: 3 } }
-  - { at: 2s, region: { action: transfer } }
-  - { at: 2.4s, region: { action: transfer } }
-  - { at: 2.8s, region: { action: transfer } }
-  - { at: 3.2s, region: { action: transfer } }
-  - { at: 3s, crash: { node: follower, point: in-flight, restart: 2s } }
+  - { at: 1s, for: 4s, slow-disk: { node: all, sync: 30ms..200ms } }
+  - { at: 1500ms, every: 500ms, until: 4500ms, region: { action: transfer } }
 expect: { all-steps: false }

@@ -1,14 +1,12 @@
-# The disks stall, so the oracle cannot extend its window. Its successor has a clock that is behind, and
-# starts at the end of the stored window.
+# The disk stalls, so the oracle cannot extend its window. After a power failure, the clock is behind, and the
+# next oracle starts at the end of the stored window.
 schedule: 1
-name: the oracle runs out of its window
-seed: 2
-cluster: { flare: { split-size: 64KiB, timestamp-window: 300ms } }
-clocks: { n1: { skew: 20s } }
-workload: { clients: 4, keys: 2, duration: 8s, think-time: 100ms, mix: [timestamps], late: { share: 0%, by: 0ms } }
+name: oracle-leaves-its-window
+seed: 1
+cluster: { nodes: 1, flare: { split-size: 64KiB, timestamp-window: 300ms } }
+workload: { clients: 4, keys: 2, duration: 5s, think-time: 50ms, mix: [timestamps] }
 timeline:
-  - { at: 2500ms, transfer: { node: n1 } }
-  - { at: 4s, for: 1500ms, stall-disk: { node: n1 } }
-  - { at: 3900ms, for: 1500ms, stall-disk: { node: n2 } }
-  - { at: 5300ms, crash: { node: [n1, n2], restart: 200ms } }
-  - { at: 5310ms, clock: { node: n1, jump: -20s } }
+  - { at: 2s, for: 900ms, stall-disk: { node: n1 } }
+  - { at: 2800ms, crash: { node: n1, restart: 200ms } }
+  - { at: 2810ms, clock: { node: n1, jump: -20s } }
+expect: { all-steps: false }

@@ -1,8 +1,6 @@
-# Clients scan and write the same keys, and writes overtake the reads from disk.
+# Clients scan old snapshots of keys that have changed since.
 schedule: 1
 name: scan-cache-hides-old-versions
 seed: 1
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
-workload: { clients: 8, operations: 800, duration: 4s }
-timeline:
-  - { at: 0s, for: 4s, slow-reads: { node: n1, by: 20ms..50ms } }
+workload: { clients: 8, duration: 3s, think-time: 30ms, mix: [put, scan, scan-past, timestamps] }

@@ -1,7 +1,7 @@
 # Many commits are late, so a scan meets several locks, some of them of half-committed transactions.
 schedule: 1
 name: scan-passes-first-lock
-seed: 1
+seed: 2
 cluster: { nodes: 1, flare: { split-size: 16KiB } }
 workload:
   {

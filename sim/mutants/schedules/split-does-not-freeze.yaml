@@ -1,23 +1,10 @@
+# Transactions keep locking keys while splits are in the log, because the disks are slow.
 schedule: 1
 name: split-does-not-freeze
-seed: 7
-cluster: { compact-entries: 20, flare: { split-size: 12KiB, keep-versions: 2s, timestamp-window: 300ms } }
-workload: { clients: 10, keys: 3, operations: 278, think-time: 60ms, late: { share: 10%, by: 1ms..300ms } }
+seed: 1
+cluster: { flare: { split-size: 64KiB } }
+workload: { clients: 16, keys: 36, duration: 4s, think-time: 10ms, mix: [transfer, put, get] }
 timeline:
-  - { at: 1s, for: 7s, slow-disk: { node: all, sync: 1ms..20ms } }
-  - { at: 2s, region: { action: split, tries: 3 } }
-  - { at: 3.5s, region: { action: split, tries: 3 } }
-  - { at: 5s, region: { action: split, tries: 3 } }
-  - { at: 2s, region: { action: transfer } }
-  - { at: 2.4s, region: { action: transfer } }
-  - { at: 2.8s, region: { action: transfer } }
-  - { at: 3.2s, region: { action: transfer } }
-  - { at: 3.6s, region: { action: transfer } }
-  - { at: 4s, region: { action: transfer } }
-  - { at: 4.4s, region: { action: transfer } }
-  - { at: 4.8s, region: { action: transfer } }
-  - { at: 5.2s, region: { action: transfer } }
-  - { at: 5.6s, region: { action: transfer } }
-  - { at: 6s, region: { action: transfer } }
-  - { at: 3s, crash: { node: follower, point: in-flight, restart: 2s } }
+  - { at: 1s, for: 3s, slow-disk: { node: all, sync: 5ms..40ms } }
+  - { at: 1s, every: 200ms, until: 3500ms, region: { action: split, tries: 3 } }
 expect: { all-steps: false }

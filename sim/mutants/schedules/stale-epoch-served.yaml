@@ -1,6 +1,6 @@
+# A router that has missed a split writes with the old epoch.
 schedule: 1
 name: stale-epoch-served
 seed: 1
-cluster: { compact-entries: 20, flare: { split-size: 12KiB, keep-versions: 2s, timestamp-window: 300ms } }
-workload: { clients: 9, watchers: 0, keys: 3, duration: 3s, think-time: 60ms, late: { share: 10%, by: 1ms..300ms } }
-expect: { all-steps: false }
+cluster: { nodes: 1, flare: { split-size: 3KiB } }
+workload: { clients: 1, duration: 6s, think-time: 300ms, mix: [put], background: [stale-requests] }
