@@ -20,7 +20,8 @@ export function sendStaleRequest(
   random: RandomStream,
 ): void {
   const disks = world.flare?.disks
-  if (disks === undefined) return
+  // After a restore or a forced recovery, the simulator no longer knows which epochs are old.
+  if (disks === undefined || !world.flare?.followsRegions) return
   if (random.below(2) === 0) recreatePeer(disks, external, random)
   else writeWithOldEpoch(world, disks, external, random)
 }

@@ -199,6 +199,7 @@ class LifetimeSuite extends UserSuite<undefined> {
     this.sim.world.mark('lifetime.restored', 'n1')
     for (const { key, value, version } of backup.namespaces.flatMap(({ rows }) => rows)) {
       if (!describesRegion(keyBytes(key))) this.#note(key, version, keyBytes(value))
+      this.committed.addRestored(keyBytes(key), version)
       for (const [trip] of value.matchAll(/trip-\d+-\d+/g)) this.#plan.begun.add(trip)
     }
   }

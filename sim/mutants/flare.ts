@@ -11,6 +11,39 @@ const WITHOUT_SCAN_CHECK = edit(
 
 export const FLARE = [
   mutant(
+    'drop-does-not-fence',
+    'once a drop is acknowledged, no region of the namespace serves',
+    edit(
+      'actors/flaredb/placement-driver/drops.ts',
+      'if (unconfirmed.length === 0 ||',
+      'if (unconfirmed.length >= 0 ||',
+    ),
+  ),
+  mutant(
+    'removed-store-comes-back',
+    'the store of a node that has left the cluster stays gone',
+    edit(
+      'actors/flaredb/placement-driver/admin.ts',
+      "state !== 'gone' && this.#hasLeft(name)",
+      "name === '' && this.#hasLeft(name)",
+    ),
+  ),
+  mutant(
+    'abandoned-write-pipelined',
+    'a late copy of a write that its client has given up does not follow a newer write into the log',
+    edit('core/flaredb/region/evaluate/pipelining.ts', ' || sequence < open.ackedBelow', ''),
+  ),
+  mutant(
+    'scan-cache-settled-by-rollback',
+    'a page that ends on a rollback record does not cache that key as absent',
+    edit(
+      'core/flaredb/region/read/scan-cache.ts',
+      'rows.findLast(isPutOrDelete)',
+      'rows.findLast((row) => isPutOrDelete(row) || true)',
+    ),
+    WITHOUT_SCAN_CHECK,
+  ),
+  mutant(
     'backup-reads-latest',
     'a backup reads all pages of strong namespaces at one timestamp',
     edit(

@@ -28,6 +28,7 @@ import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { versionNamespace } from '../engine/checkers/regions/version-observer.ts'
 import { hashBytes, hashText, mixWords } from '../engine/world/hash.ts'
+import { RecordRowsChecker } from './record-rows.ts'
 
 export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
 
@@ -104,6 +105,8 @@ export interface CommitListener {
   onRecord(name: string, record: ActorRecord, before: ActorRecord | undefined, stored?: Bytes): void
   /** Called after each write that changes states or rows. */
   onChange(names: readonly string[]): void
+  /** Called if a commit has left a record that does not agree with the actor's rows. */
+  onDisagreement(message: string): void
 }
 
 /** Actors are named `kind/key`. */
@@ -119,6 +122,7 @@ export class CommittedStates {
   /** By kind and key. */
   readonly #kinds = new Map<string, Map<string, Committed>>()
   readonly #rows = new Map<string, Rows>()
+  readonly #agreement = new RecordRowsChecker()
   readonly #listener: CommitListener
   #commits = 0n
 
@@ -147,6 +151,17 @@ export class CommittedStates {
     const hasChanged = record.lastCollectionId > 0 && this.#setRows(actor, commitTs, writes)
     if (this.#setRecord(actor, record, commitTs) || hasChanged)
       this.#listener.onChange([nameOf(actor)])
+    const own = actorRow(actor)
+    for (const [row, value] of writes)
+      if (row.startsWith(`${own}\0`)) this.#agreement.add(own, row, commitTs, value !== undefined)
+    this.#checkAgreement([own])
+  }
+
+  /** Takes a row that a restore has put on a disk. */
+  addRestored(key: Bytes, commitTs: bigint): void {
+    const row = parseRow(key)
+    if (row.type !== 'record' && !('start' in row))
+      this.#agreement.add(row.actor, keyText(key), commitTs, true)
   }
 
   statesOf(definition: DurableActor): Map<string, unknown> {
@@ -207,23 +222,47 @@ export class CommittedStates {
 
   #apply(ops: readonly StoreOp[]): readonly StoreOp[] {
     const changed = new Set<string>()
+    /** The actors that the current commit has written. Its writes follow each other. */
+    const written = new Set<KeyText>()
+    let currentTs = 0n
     for (const op of ops) {
       if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
       this.onWrite?.(op.key, op.value)
       const { key, commitTs } = versionOf(op.key)
       const row = parseRow(key)
-      if (row.type !== 'record' && row.type !== 'row') continue
+      if ('start' in row) continue
+      if (commitTs !== currentTs) {
+        this.#checkAgreement(written)
+        written.clear()
+        currentTs = commitTs
+      }
       const actor = actorOfRow(row.actor)
       const version = readVersionRow([op.key, op.value])
       const value = version.kind === 'put' ? version.value : undefined
+      const isNew =
+        row.type === 'record'
+          ? commitTs > (this.get(nameOf(actor))?.commitTs ?? 0n)
+          : this.#agreement.add(row.actor, keyText(key), commitTs, value !== undefined)
+      if (isNew) written.add(row.actor)
+      if (row.type !== 'record' && row.type !== 'row') continue
       const hasChanged =
         row.type === 'row'
           ? this.#setRow(actor, keyText(key), commitTs, value)
           : this.#setRecord(actor, value ? actorRecord.decode(value) : NEW_RECORD, commitTs, value)
       if (hasChanged) changed.add(nameOf(actor))
     }
+    this.#checkAgreement(written)
     if (changed.size > 0) this.#listener.onChange([...changed])
     return ops
+  }
+
+  #checkAgreement(actors: Iterable<KeyText>): void {
+    for (const actor of actors) {
+      const name = nameOf(actorOfRow(actor))
+      const record = this.get(name)?.record
+      const problem = record && this.#agreement.problemOf(actor, record)
+      if (problem) this.#listener.onDisagreement(`the record of ${name} ${problem}`)
+    }
   }
 
   /** Returns whether the state has changed. */

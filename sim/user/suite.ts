@@ -89,6 +89,7 @@ export class UserSuite<Shared> implements Suite {
       this.sim.world.scheduler.note('', 'states', this.committed.digest, actors.join(', '))
       this.#checkInvariants(actors)
     },
+    onDisagreement: (message) => this.sim.world.reportViolation('actors.record', message),
   })
   readonly #options: SimulationOptions<Shared>
   /** A built-in suite has its own faults, checks and reports. */

@@ -10,6 +10,7 @@ import type { Conditions } from './findings.ts'
 import { checkGaps } from './gaps.ts'
 import { Ledger, type Witness } from './ledger.ts'
 import { checkReads } from './reads.ts'
+import { checkAbandonedPuts } from './sessions.ts'
 import { checkTime } from './time.ts'
 import { checkWatches } from './watches.ts'
 import { checkWrites } from './writes.ts'
@@ -29,6 +30,7 @@ export function checkFlareHistory(
   return [
     // This comes first, because it finds the versions of undetermined writes, which the others use.
     ...checkWrites(context, effects),
+    ...checkAbandonedPuts(context, effects),
     ...checkReads(context, effects),
     ...checkGaps(context, effects),
     ...checkWatches(context),

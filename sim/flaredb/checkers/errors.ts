@@ -68,8 +68,11 @@ function isAllowed(
   const wasReset = namespacesOf(call).some(
     (namespace) => context.ledger.lossesOf(namespace).length > 0,
   )
-  // The outcome of a write may be gone with a dropped namespace.
-  if (reason === 'undetermined' && context.isUndisturbed && !wasChanged('drop'))
+  // The outcome of a write may be gone with a dropped namespace, and that of a repeated commit with a change of mode or a collection.
+  const mayBeForgotten =
+    wasChanged('drop') ||
+    (call.method === 'Txn.Commit' && (wasChanged('set-mode') || isTooOld(context, call, earlier)))
+  if (reason === 'undetermined' && context.isUndisturbed && !mayBeForgotten)
     return mayBeInterrupted(context, call)
   if (UNAVAILABLE.includes(reason)) return true
   if (call.type === 'other' && call.mustFail)

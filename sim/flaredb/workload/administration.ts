@@ -2,7 +2,7 @@
 
 import { type NamespaceInfo, type Region, ReplicaState } from '../../../src/client/flaredb/index.ts'
 import { AdminDefinition } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
-import type { Caller } from './caller.ts'
+import { type Caller, failureOf } from './caller.ts'
 import type { Mode, NamespaceCall } from './history.ts'
 import { bytesOf } from './keys.ts'
 import { takeTimestamps } from './reads.ts'
@@ -181,14 +181,14 @@ export async function dropNamespace(
   namespace: string,
   onDrop?: (id: number) => void,
 ): Promise<void> {
-  await persist(caller, async () => {
-    const found = await lookUp(caller, namespace)
-    if (found === 'absent') return true
-    onDrop?.(found.id)
-    return changeNamespace(caller, { namespace, action: 'drop' }, () =>
-      caller.db.admin.dropNamespace(namespace),
-    )
-  })
+  const found = await lookUp(caller, namespace)
+  if (found !== 'absent') onDrop?.(found.id)
+  const drop = () =>
+    caller.db.admin.dropNamespace(namespace).catch((error: unknown) => {
+      // An earlier attempt has completed the drop.
+      if (failureOf(error).reason !== 'not-found') throw error
+    })
+  await persist(caller, () => changeNamespace(caller, { namespace, action: 'drop' }, drop))
   const { host, history } = caller.shared
   const at = await persist(caller, () => takeTimestamps(caller))
   history.resets.push({ cause: 'drop', namespace, at, rows: [], sinceUs: host.nowUs })

@@ -1,14 +1,17 @@
 /** A *caller* is one user's program: a shipped client, whose calls it enters into the history. */
 
+import type { Bytes } from '../../../src/base/bytes.ts'
+import type { ClientEnvironment } from '../../../src/client/channel.ts'
 import { Endpoints } from '../../../src/client/endpoints.ts'
 import { Calls } from '../../../src/client/flaredb/calls.ts'
 import { FlareClient } from '../../../src/client/flaredb/client.ts'
 import { FlareError, PartlyDeleted, VersionMismatch } from '../../../src/client/flaredb/errors.ts'
 import type { Row as RowMessage } from '../../../src/client/flaredb/index.ts'
+import { PutRequest } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import type { ClientHost } from '../../clients/host.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import { Arguments, type Knowledge } from './arguments.ts'
-import type { Failure, FlareCall, FlareHistory, Row } from './history.ts'
+import type { Failure, FlareCall, FlareHistory, Row, WriteCall } from './history.ts'
 import { textOf } from './keys.ts'
 
 /** What all callers of a workload share. */
@@ -58,6 +61,12 @@ type Send = <S extends Service, Name extends keyof S['methods'] & string>(
 /** The short ones end many calls while a server still works on them. */
 const TIMEOUTS_MS = [10_000, 10_000, 5000, 600, 60]
 
+const PUT_PATH = '/flaredb.v1.Kv/Put'
+
+/** Returns undefined for any other call, and for an empty value, which is not unique. */
+const valueOfPut = (call: FlareCall): string | undefined =>
+  (call.type === 'write' && call.method === 'put' && call.mutations[0]?.value) || undefined
+
 export class Caller {
   readonly name: string
   readonly shared: Shared
@@ -68,6 +77,8 @@ export class Caller {
   /** The retry loop under `db`, for the RPCs and fields that `db` does not offer. */
   #calls!: Calls
   #timeoutMs = 0
+  /** The puts in flight, by their values. */
+  readonly #puts = new Map<string | undefined, WriteCall>()
   readonly #options: CallerOptions
 
   constructor(shared: Shared, name: string, options: CallerOptions = {}) {
@@ -125,21 +136,46 @@ export class Caller {
   ): CallOf<Type> {
     const { host, history } = this.shared
     const open = { node: host.nodeOf(this.name), returnUs: undefined, outcome: undefined }
-    const call = {
+    const fields = {
       client: this.name,
       ...invocation,
       invokeUs: host.nowUs,
       timeoutMs: this.#timeoutMs,
       ...open,
     }
-    history.calls.push(call as unknown as FlareCall)
-    return call as unknown as CallOf<Type>
+    const call = fields as unknown as CallOf<Type>
+    const value = valueOfPut(call)
+    if (value !== undefined) this.#puts.set(value, call as WriteCall)
+    history.calls.push(call)
+    return call
   }
 
   end<Call extends FlareCall>(call: Call, outcome: Call['outcome']): void {
     const { host, knowledge } = this.shared
     Object.assign(call, { outcome, node: host.nodeOf(this.name), returnUs: host.nowUs })
+    this.#puts.delete(valueOfPut(call))
     knowledge.learn(call)
+  }
+
+  /** The client chooses the session of a put by itself, so the history can learn it only from the request. */
+  #recordingTags({ clock, openChannel }: ClientEnvironment): ClientEnvironment {
+    const record = (request: Bytes): void => {
+      const { value, session } = PutRequest.decode(request)
+      const call = this.#puts.get(textOf(value))
+      if (call) call.tag = session
+    }
+    return {
+      clock,
+      openChannel(endpoint, tls) {
+        const channel = openChannel(endpoint, tls)
+        const unary = channel.unary.bind(channel)
+        channel.unary = (attempt, request, onFields) => {
+          if (attempt.path === PUT_PATH) record(request)
+          return unary(attempt, request, onFields)
+        }
+        return channel
+      },
+    }
   }
 
   #connect(): void {
@@ -151,7 +187,7 @@ export class Caller {
     const timeoutMs = !isPatient && knowledge.style.hurries ? random.pick(TIMEOUTS_MS) : 10_000
     this.#timeoutMs = timeoutMs
     const sessions = isPatient || random.below(4) > 0
-    const environment = host.environmentOf(this.name)
+    const environment = this.#recordingTags(host.environmentOf(this.name))
     this.db = new FlareClient({ endpoints, timeoutMs, sessions }, environment)
     this.#calls = new Calls(new Endpoints({ endpoints, timeoutMs, tls: undefined }, environment))
   }

@@ -79,6 +79,10 @@ export interface WriteCall extends BaseCall<{ readonly parts: readonly Part[] }>
   readonly mutations: readonly Mutation[]
   /** The start timestamp of a transaction. Calls with the same one are repeats of one commit. */
   readonly startTs?: bigint
+  /** For a put: the session with which the client has last sent it. */
+  tag?:
+    | { readonly session: bigint; readonly sequence: bigint; readonly answeredBelow: bigint }
+    | undefined
   /** In an eventual namespace: a version that the write must exceed. */
   readonly after?: bigint
 }

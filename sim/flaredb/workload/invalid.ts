@@ -3,6 +3,8 @@
  * all the same would appear in the ledger as a version that no call explains.
  */
 
+import { FlareError } from '../../../src/client/flaredb/errors.ts'
+import type { WatchOptions } from '../../../src/client/flaredb/watch.ts'
 import {
   AdminDefinition,
   KvDefinition,
@@ -34,6 +36,10 @@ function invalidRequests(caller: Caller): Record<string, () => Promise<unknown>>
   const start = choose.pastTimestamp() ?? 1n
   const commit = (fields: object) =>
     caller.write(TxnDefinition, 'commit', { start, mutations: [mutation], ...fields })
+  const watch = async (options: WatchOptions): Promise<void> => {
+    const { done } = await table.watch(options).batches().next()
+    if (done) throw new FlareError('failed', 'the client was closed')
+  }
   const either = random.pick([table, loose])
   return {
     'a put of a bad key': () => either.put(badKey, value),
@@ -53,9 +59,9 @@ function invalidRequests(caller: Caller): Record<string, () => Promise<unknown>>
     'a checksum with a long bound': () => table.checksum({ to: longBound }),
     'a casDelete of version 0': () => table.casDelete(key, 0n),
     'a read in the future': () => table.get(key, { at: FAR_FUTURE }),
-    'a watch with a short interval': () => table.watch({ progressMs: 99 }).batches().next(),
-    'a watch with a long hold': () => table.watch({ holdMs: 3_600_001 }).batches().next(),
-    'a watch in the future': () => table.watch({ since: FAR_FUTURE }).batches().next(),
+    'a watch with a short interval': () => watch({ progressMs: 99 }),
+    'a watch with a long hold': () => watch({ holdMs: 3_600_001 }),
+    'a watch in the future': () => watch({ since: FAR_FUTURE }),
     'a session without an ID': () =>
       caller.write(KvDefinition, 'put', { ...row, session: { ...session, session: 0n } }),
     'a session that acknowledges too much': () =>

@@ -170,8 +170,8 @@ export class FlareWorkload {
 
   /** Makes calls through one node, without waiting for them. Ordinary callers would soon all be stuck on a faulty node. */
   probe(endpoint: string, calls: FaultOf<'probe'>['calls']): void {
-    if (!this.#isStarted) return
-    if (calls === 'flurry') return this.#flurry()
+    if (this.#isStarted && calls === 'flurry') this.#flurry()
+    if (!this.#isStarted || calls === 'flurry') return
     const name = `probe-${this.#shared.host.nameOf(endpoint)}`
     const caller = this.#probes.get(name) ?? this.newCaller(name, [endpoint])
     const { hot, fillers } = this.keys

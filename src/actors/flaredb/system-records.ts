@@ -6,6 +6,7 @@ import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import { count, type Infer, MalformedMessage, struct } from '../../base/schema.ts'
 import {
   bootstrapRecord,
+  dropRecord,
   idsRecord,
   mergedRecord,
   mergeRecord,
@@ -62,6 +63,8 @@ export function encodeChange(change: StateChange): DriverRow {
       return row(`store/${change.id}`, storeRecord, change.value)
     case 'namespace':
       return row(`namespace/${change.id}`, namespaceRecord, change.value)
+    case 'drop':
+      return row(`drop/${change.id}`, dropRecord, change.value)
     case 'region':
       return row(`region/${change.id}`, regionRecord, change.value)
     case 'bootstrap':
@@ -89,6 +92,8 @@ export function decodeChange(key: string, value: Bytes): StateChange | undefined
       return { type, id: nodeName(id), value: storeRecord.decode(value) }
     case 'namespace':
       return { type, id, value: namespaceRecord.decode(value) }
+    case 'drop':
+      return { type, id, value: dropRecord.decode(value) }
     case 'region':
       return { type, id: regionId(Number(id)), value: regionRecord.decode(value) }
     case 'founding':

@@ -91,6 +91,10 @@ export class Admin {
     return infoOf(response.namespace as NamespaceMessage)
   }
 
+  /**
+   * Deletes a namespace with all its keys, and resolves once no node serves them any more. Throws `Undetermined` if too many of
+   * its nodes are down for that. The namespace is then gone, but its name is not free until another call resolves.
+   */
   async dropNamespace(name: string): Promise<void> {
     await this.#calls.write(SERVICE, METHODS.dropNamespace, { name })
   }

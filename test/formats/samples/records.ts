@@ -77,6 +77,7 @@ records.sample(
 const DRIVER_RECORDS: Record<StateChange['type'], string> = {
   store: 'store',
   namespace: 'namespace',
+  drop: 'dropped namespace',
   region: 'region',
   bootstrap: 'new region',
   move: 'move',

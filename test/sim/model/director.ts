@@ -121,7 +121,11 @@ class Director {
   readonly kinds: string[] = []
   readonly #definition: DurableActor
   readonly #model: Model
-  readonly #committed = new CommittedStates({ onRecord() {}, onChange() {} })
+  readonly #committed = new CommittedStates({
+    onRecord() {},
+    onChange() {},
+    onDisagreement: assert.fail,
+  })
   /** The first message of each pair, oldest first. */
   readonly #inFlight = new Map<string, { message: OutboxMessage; arrive(): void }>()
   /** The step that the model has yet to take. */

@@ -12,6 +12,7 @@ import { removeStore } from '../../../core/flaredb/placement/remove-store.ts'
 import { explain } from '../../../core/flaredb/placement/rules.ts'
 import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
 import type { OperatorStep, RegionId, RegionPeer } from '../../../core/flaredb/region/types.ts'
+import { memberNamed } from '../../../core/membership/roster.ts'
 import type { Handlers } from '../../../runtime/index.ts'
 import {
   type AnyCaller,
@@ -83,6 +84,13 @@ export class Admin {
       else if (state === 'gone' && peers > 0) {
         const text = `store ${name} still holds ${peers} replicas: set it draining and wait`
         reject(caller, 'busy', text)
+      } else if (state !== 'gone' && this.#hasLeft(name)) {
+        // Nothing would ever remove the store again, and changes of mode would wait for it for ever.
+        reject(
+          caller,
+          'invalid',
+          `${name} has left the cluster, or is leaving it; to bring it back, add it with plasma member add`,
+        )
       } else {
         cluster.put({ type: 'store', id: name, value: { ...store, state } })
         this.#state.reply(caller, undefined)
@@ -102,6 +110,11 @@ export class Admin {
   stop(): void {
     for (const caller of this.#awaitingRegion) rejectUndetermined(caller)
     this.#awaitingRegion.clear()
+  }
+
+  #hasLeft(node: NodeName): boolean {
+    const roster = this.#state.deps.confirmedRoster()
+    return roster !== undefined && (memberNamed(roster, node)?.state ?? 'leaving') === 'leaving'
   }
 
   /** Rejects the caller if the region does not exist. */

@@ -69,11 +69,11 @@ export class StoreHeartbeats {
     const { cluster, context } = this.#state
     const { namespace, id } = descriptor
     const knownDescriptor = cluster.regions.get(id)?.descriptor
-    if (cluster.merged.has(id)) notifyRemoved(context, store, withoutPeers(descriptor))
+    if (cluster.merged.has(id)) removePeer(context, store, descriptor)
     else if (cluster.namespaceOf(namespace) === undefined) {
       // A higher id belongs to a namespace that a newer leader created, not to a dropped one.
       const dropped = namespace !== RESERVED_NAMESPACE.id && namespace < cluster.ids.nextNamespace
-      if (dropped) notifyRemoved(context, store, withoutPeers(descriptor))
+      if (dropped) removePeer(context, store, descriptor)
     } else if (
       knownDescriptor !== undefined &&
       knownDescriptor.epoch.confVer > descriptor.epoch.confVer &&
@@ -85,8 +85,13 @@ export class StoreHeartbeats {
 }
 
 /** Makes the peers of a dropped namespace's region destroy themselves. */
-export function removeAllPeers(context: Context, descriptor: RegionDescriptor): void {
-  for (const { store } of descriptor.peers) notifyRemoved(context, store, withoutPeers(descriptor))
+function removeAllPeers(context: Context, descriptor: RegionDescriptor): void {
+  for (const { store } of descriptor.peers) removePeer(context, store, descriptor)
+}
+
+/** Makes a store's peer of a region that no longer exists destroy itself. */
+export function removePeer(context: Context, store: NodeName, descriptor: RegionDescriptor): void {
+  notifyRemoved(context, store, withoutPeers(descriptor))
 }
 
 function notifyRemoved(context: Context, store: NodeName, descriptor: RegionDescriptor): void {

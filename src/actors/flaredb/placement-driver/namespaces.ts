@@ -1,6 +1,7 @@
 /** Creates, configures and drops namespaces, bootstraps their first region, and reports their usage. */
 
 import type { NodeName } from '../../../base/ids.ts'
+import { VERSION_0_6 } from '../../../base/versions.ts'
 import { modeOf } from '../../../core/flaredb/eventual/types.ts'
 import { pickStores } from '../../../core/flaredb/placement/cluster-view.ts'
 import { requestMode } from '../../../core/flaredb/placement/mode-change.ts'
@@ -22,8 +23,9 @@ import type {
   RegionId,
 } from '../../../core/flaredb/region/types.ts'
 import type { Handlers } from '../../../runtime/index.ts'
+import { hasClusterVersion } from '../../options.ts'
 import { storeActor } from '../store/protocol.ts'
-import { removeAllPeers } from './heartbeats.ts'
+import { Drops } from './drops.ts'
 import {
   type AnyCaller,
   type DriverCaller,
@@ -44,6 +46,7 @@ type NamespaceRequests = Pick<DriverRequests, keyof DriverRequests & `${string}n
 export class Namespaces {
   readonly #state: LeaderState
   readonly #modeChanges: ModeChanges
+  readonly #drops: Drops
   readonly #expectedStores: () => number
   /** Requests to stores that are in flight, as `region:store`. */
   readonly #bootstrapsInFlight = new Set<string>()
@@ -55,7 +58,7 @@ export class Namespaces {
     'list-namespaces': ({ name }, caller) => {
       const isImplicit = name === DEFAULT_NAMESPACE || name === RESERVED_NAMESPACE.name
       if (isImplicit && !this.#state.cluster.namespaces.has(name)) {
-        const stores = this.#pickStores(caller)
+        const stores = this.#isFree(name, caller) ? this.#pickStores(caller) : undefined
         if (stores === undefined) return
         this.#create(name, 'strong', stores)
       }
@@ -74,18 +77,10 @@ export class Namespaces {
       })
     },
     'drop-namespace': (request, caller) => {
-      if (request.name !== DEFAULT_NAMESPACE) {
-        if (this.#drop(request, caller)) this.#state.reply(caller, undefined)
-        return
-      }
-      // The default namespace is created again here, with the time of the drop. Its next use would create it without that
-      // time, and readers from before the drop would not be refused.
-      this.#withOracleTime(caller, (nowMs) => {
-        const stores = this.#pickStores(caller)
-        if (stores === undefined || !this.#drop(request, caller)) return
-        this.#create(DEFAULT_NAMESPACE, 'strong', stores, nowMs)
-        this.#state.reply(caller, undefined)
-      })
+      const { namespaces, drops } = this.#state.cluster
+      // A repeated request waits for the drop that is in progress.
+      const isRepeat = drops.has(request.name) && !namespaces.has(request.name)
+      if (isRepeat || this.#drop(request, caller)) this.#drops.await(request.name, caller)
     },
     'set-namespace-quota': ({ name, bytes, keys }, caller) => {
       const record = this.#find(name, caller)
@@ -111,6 +106,7 @@ export class Namespaces {
   constructor(state: LeaderState, modeChanges: ModeChanges, expectedStores: () => number) {
     this.#state = state
     this.#modeChanges = modeChanges
+    this.#drops = new Drops(state, (name, end) => this.#onFenced(name, end))
     this.#expectedStores = expectedStores
   }
 
@@ -145,6 +141,7 @@ export class Namespaces {
   stop(): void {
     for (const caller of this.#awaitingOracle) rejectNotLeader(caller)
     this.#awaitingOracle.clear()
+    this.#drops.stop()
     this.#setGauges(new Map())
   }
 
@@ -174,35 +171,71 @@ export class Namespaces {
     this.#state.reply(caller, { namespaces: listNamespaces(this.#state.cluster, name, describe) })
   }
 
-  /** Rejects the caller if a namespace has the name. */
+  /** Rejects the caller if a namespace has the name, or if one that had it may still serve. */
   #isFree(name: string, caller: AnyCaller): boolean {
     const exists = this.#state.cluster.namespaces.has(name)
+    const unfinishedDrop = this.#drops.describe(name)
     if (exists) reject(caller, 'exists', `namespace ${name} already exists`)
-    return !exists
+    else if (unfinishedDrop !== undefined) reject(caller, 'no-leader', unfinishedDrop)
+    return !exists && unfinishedDrop === undefined
+  }
+
+  /**
+   * The default namespace is created again with the end of its drop. Its next use would create it without the oracle's time, and
+   * readers from before the drop would not be refused.
+   */
+  #onFenced(name: string, end: () => void): void {
+    const { cluster } = this.#state
+    if (name !== DEFAULT_NAMESPACE) {
+      end()
+      return
+    }
+    const record = cluster.drops.get(name)
+    this.#getOracleTime((nowMs) => {
+      const stores = this.#chooseStores()
+      if (nowMs === undefined || typeof stores === 'string' || cluster.drops.get(name) !== record)
+        return
+      if (!cluster.namespaces.has(name)) this.#create(name, 'strong', stores, nowMs)
+      end()
+    })
   }
 
   /**
    * Yields a time in milliseconds that is above every timestamp issued so far, and that every later one has reached. To
    * get such a time, it uses up one millisecond's timestamps.
    */
-  #withOracleTime(caller: AnyCaller, next: (nowMs: number) => void): void {
-    this.#awaitingOracle.add(caller)
-    this.#state.getTimestamp((first) => {
-      this.#awaitingOracle.delete(caller)
-      if (first !== undefined) next(physicalMs(first) + 1)
-      else reject(caller, 'no-leader', 'the timestamp oracle is unavailable; try again')
-    }, COUNTERS)
+  #getOracleTime(next: (nowMs: number | undefined) => void): void {
+    this.#state.getTimestamp(
+      (first) => next(first === undefined ? undefined : physicalMs(first) + 1),
+      COUNTERS,
+    )
   }
 
-  /** Chooses the stores of a new namespace. Rejects the caller and returns undefined if too few are available. */
-  #pickStores(caller: AnyCaller): readonly StoreRecord[] | undefined {
+  /** Like `#getOracleTime`, but rejects the caller if there is no such time. */
+  #withOracleTime(caller: AnyCaller, next: (nowMs: number) => void): void {
+    this.#awaitingOracle.add(caller)
+    this.#getOracleTime((nowMs) => {
+      this.#awaitingOracle.delete(caller)
+      if (nowMs !== undefined) next(nowMs)
+      else reject(caller, 'no-leader', 'the timestamp oracle is unavailable; try again')
+    })
+  }
+
+  /** Chooses the stores of a new namespace, or says why it is too early for that. */
+  #chooseStores(): readonly StoreRecord[] | string {
     const view = this.#state.view()
     const stores = pickStores(view)
     // A new leader waits for heartbeats from this many stores.
     const minStores = Math.max(1, Math.min(view.replication.replicas, this.#expectedStores()))
     if (stores.length > 0 && (stores.length >= minStores || view.isWarmedUp)) return stores
-    const text = `only ${stores.length} of ${minStores} stores have sent a heartbeat; try again`
-    reject(caller, 'no-leader', text)
+    return `only ${stores.length} of ${minStores} stores have sent a heartbeat; try again`
+  }
+
+  /** Like `#chooseStores`, but rejects the caller and returns undefined if too few stores are available. */
+  #pickStores(caller: AnyCaller): readonly StoreRecord[] | undefined {
+    const stores = this.#chooseStores()
+    if (typeof stores !== 'string') return stores
+    reject(caller, 'no-leader', stores)
     return undefined
   }
 
@@ -228,11 +261,8 @@ export class Namespaces {
       reject(caller, 'busy', text)
       return false
     }
-    const regions = dropNamespace(cluster, name)
+    dropNamespace(cluster, name, hasClusterVersion(this.#state.deps, VERSION_0_6))
     context.mark('driver.namespace-dropped')
-    this.#state.whenDurable(() => {
-      for (const descriptor of regions) removeAllPeers(context, descriptor)
-    })
     return true
   }
 

@@ -8,6 +8,7 @@ import { NO_TS } from '../region/timestamps.ts'
 import type { NamespaceId, RegionDescriptor, RegionId } from '../region/types.ts'
 import type {
   BootstrapRecord,
+  DropRecord,
   IdsRecord,
   MergedRecord,
   MergeRecord,
@@ -47,6 +48,8 @@ export class ClusterState {
   readonly #heartbeats = new Map<NodeName, LastHeartbeat>()
   readonly #namespaces = new Map<string, NamespaceRecord>()
   readonly #names = new Map<NamespaceId, string>()
+  /** Keyed by the name of the namespace. */
+  readonly #drops = new Map<string, DropRecord>()
   readonly #bootstraps = new Map<RegionId, BootstrapRecord>()
   readonly #moves = new Map<RegionId, MoveRecord>()
   /** Keyed by the source region. */
@@ -63,6 +66,10 @@ export class ClusterState {
 
   get namespaces(): ReadonlyMap<string, NamespaceRecord> {
     return this.#namespaces
+  }
+
+  get drops(): ReadonlyMap<string, DropRecord> {
+    return this.#drops
   }
 
   get bootstraps(): ReadonlyMap<RegionId, BootstrapRecord> {
@@ -122,6 +129,9 @@ export class ClusterState {
         return
       case 'namespace':
         this.#applyNamespace(change.id, change.value)
+        return
+      case 'drop':
+        setOrDelete(this.#drops, change)
         return
       case 'region':
         this.#applyRegion(change.id, change.value)

@@ -1,7 +1,7 @@
 /** Creates and drops namespaces, and computes their usage. */
 
 import { EMPTY } from '../../../base/bytes.ts'
-import { peerId } from '../../../base/ids.ts'
+import { type NodeName, peerId } from '../../../base/ids.ts'
 import { type Quota, withoutTombstones } from '../region/limits.ts'
 import { RESERVED_NAMESPACE } from '../region/reserved-namespace.ts'
 import {
@@ -14,7 +14,7 @@ import {
 } from '../region/types.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { IdAllocator } from './id-allocator.ts'
-import type { NamespaceRecord, StoreRecord } from './records.ts'
+import type { DropRecord, NamespaceRecord, StoreRecord } from './records.ts'
 import type { NamespaceView } from './types.ts'
 
 type Usage = Pick<NamespaceView, 'regions' | 'bytes' | 'keys'>
@@ -48,7 +48,7 @@ export function quotasOf(cluster: ClusterState): readonly Quota[] {
   return limited
 }
 
-/** This namespace is created on first use, and again as soon as it is dropped. */
+/** This namespace is created on first use, and again as soon as its drop is complete. */
 export const DEFAULT_NAMESPACE = 'default'
 
 const NAME = /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/
@@ -107,18 +107,44 @@ export function createNamespace(
 }
 
 /**
- * Deletes a namespace, and returns its regions. Their records are deleted after the namespace's, so
+ * Deletes a namespace, and leaves a `DropRecord` in its place. The records of its regions are deleted after the namespace's, so
  * the next leader can finish an interrupted drop.
+ *
+ * @param storesDrops False until the cluster version has that record. It then lasts only as long as this leader.
  */
-export function dropNamespace(cluster: ClusterState, name: string): readonly RegionDescriptor[] {
+export function dropNamespace(cluster: ClusterState, name: string, storesDrops = true): void {
   const record = cluster.namespaces.get(name)
-  if (record === undefined) return []
+  if (record === undefined) return
+  const drop = { type: 'drop', id: name, value: dropRecordOf(cluster, record) } as const
   cluster.put({ type: 'namespace', id: name, value: undefined })
-  return deleteDroppedRegions(cluster)
+  if (storesDrops) cluster.put(drop)
+  else cluster.load(drop)
+  deleteDroppedRegions(cluster)
 }
 
-/** Deletes the regions and operators of dropped namespaces. Returns those regions. */
-export function deleteDroppedRegions(cluster: ClusterState): readonly RegionDescriptor[] {
+function dropRecordOf(cluster: ClusterState, { namespace, change }: NamespaceRecord): DropRecord {
+  const stores = new Set<NodeName>()
+  let fewestVoters = Number.POSITIVE_INFINITY
+  for (const { descriptor } of cluster.regions.inNamespace(namespace.id)) {
+    // The region may have completed its move since its last heartbeat.
+    const { add, remove } = cluster.moves.get(descriptor.id) ?? {}
+    const voters = descriptor.peers.filter(
+      ({ role, peer }) => role === 'voter' && (add !== undefined || peer !== remove),
+    )
+    for (const { store } of [...descriptor.peers, ...(add ? [add] : [])]) stores.add(store)
+    fewestVoters = Math.min(fewestVoters, voters.length)
+  }
+  // Each replica of an eventual region serves by itself.
+  const needsQuorum = namespace.mode === 'strong' && change === undefined && stores.size > 0
+  return {
+    namespace: namespace.id,
+    stores: [...stores],
+    spareStores: needsQuorum ? Math.floor(fewestVoters / 2) : 0,
+  }
+}
+
+/** Deletes the regions and operators of dropped namespaces. */
+export function deleteDroppedRegions(cluster: ClusterState): void {
   const stray = [...cluster.regions.all()]
     .map(({ descriptor }) => descriptor)
     .filter(({ namespace }) => cluster.namespaceOf(namespace) === undefined)
@@ -135,7 +161,6 @@ export function deleteDroppedRegions(cluster: ClusterState): readonly RegionDesc
     if (cluster.bootstraps.has(id)) cluster.put({ type: 'bootstrap', id, value: undefined })
     if (cluster.moves.has(id)) cluster.put({ type: 'move', id, value: undefined })
   }
-  return stray
 }
 
 /** Lists all namespaces or the named one. `describeChange` describes a mode change in progress. */

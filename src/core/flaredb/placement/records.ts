@@ -57,6 +57,18 @@ export const namespaceRecord = recordCodec(
   }),
 )
 
+/** A namespace that was dropped, but whose regions may still serve. Its name is not free yet. */
+export interface DropRecord extends Infer<typeof dropRecord> {}
+export const dropRecord = recordCodec(
+  struct({
+    namespace: namespaceId,
+    /** The stores that had a peer of the namespace, or were about to get one. */
+    stores: list(node, 4096),
+    /** So many of those stores may keep their peers, because they are too few for a quorum of any region. */
+    spareStores: count,
+  }),
+)
+
 /** The lowest IDs that have never been reserved. */
 export interface IdsRecord extends Infer<typeof idsRecord> {}
 export const idsRecord = recordCodec(
@@ -142,6 +154,7 @@ export const recoveryRecord = recordCodec(
 export type StateChange =
   | { readonly type: 'store'; readonly id: NodeName; readonly value: StoreRecord | undefined }
   | { readonly type: 'namespace'; readonly id: string; readonly value: NamespaceRecord | undefined }
+  | { readonly type: 'drop'; readonly id: string; readonly value: DropRecord | undefined }
   | { readonly type: 'region'; readonly id: RegionId; readonly value: RegionDescriptor | undefined }
   | {
       readonly type: 'bootstrap'

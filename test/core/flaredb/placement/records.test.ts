@@ -133,13 +133,15 @@ test('a namespace is created across zones, and dropped with all its regions', ()
     ...changes,
     { type: 'namespace', id: 'cache', value: undefined },
   ])
-  assert.equal(deleteDroppedRegions(partiallyDropped).length, 1)
+  deleteDroppedRegions(partiallyDropped)
   assert.equal(partiallyDropped.regions.size + partiallyDropped.bootstraps.size, 0)
-  const dropped = dropNamespace(later, 'cache')
-  assert.equal(dropped.length, 1)
+  dropNamespace(later, 'cache')
   const empty = reloaded([...changes, ...later.takeChanges()])
   assert.equal(empty.regions.size + empty.bootstraps.size, 0)
   assert.equal(empty.namespaceOf(namespace.id), undefined)
+  // Any one replica of an eventual region can serve, so none may be left.
+  const drop = { namespace: namespace.id, stores: stores.map(({ name }) => name), spareStores: 0 }
+  assert.deepEqual(empty.drops.get('cache'), drop)
 })
 
 test('namespace names are validated', () => {

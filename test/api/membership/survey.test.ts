@@ -1,0 +1,83 @@
+/** Tests the survey behind `plasma status` and `ok-to-stop` on a cluster of real actors. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
+import { driverActor } from '../../../src/actors/flaredb/placement-driver/protocol.ts'
+import { surveyCluster, type ToleranceReport } from '../../../src/api/membership/survey.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import { askAsync } from '../../../src/runtime/index.ts'
+import { InlineCluster } from '../../support/inline-cluster.ts'
+
+function survey(cluster: InlineCluster, node: NodeName, hasFlare = true): Promise<ToleranceReport> {
+  const external = cluster.node(node).external(1)
+  return cluster.resolve(
+    surveyCluster({ node, external, hasFlare, roster: () => cluster.roster(node) }),
+  )
+}
+
+/** Returns each group as `NAME: HEALTHY of VOTERS`. */
+const summaryOf = ({ quorums }: ToleranceReport): string[] =>
+  quorums.map(
+    ({ name, healthy, voters }) => `${name}: ${healthy.toSorted().join(' ')} of ${voters}`,
+  )
+
+/** Starts three nodes with one region. */
+async function startCluster(): Promise<[InlineCluster, NodeName, NodeName, NodeName]> {
+  const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS })
+  const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName]
+  await cluster.leader()
+  await cluster.world.advance(3000)
+  const request = { kind: 'list-namespaces', name: 'default' } as const
+  const created = await cluster.resolve(
+    askAsync(cluster.node(n1).external(1), driverActor.ref(n1, SYSTEM), request, 5000),
+  )
+  assert.ok(created.ok)
+  await cluster.world.advance(4000)
+  return [cluster, n1, n2, n3]
+}
+
+const withVoters = (healthy: string): string[] =>
+  ['Chainfire', 'the system group', 'region 1'].map((name) => `${name}: ${healthy} of 3`)
+
+it('counts a node only while it runs, without waiting for its heartbeats to be missed', async () => {
+  const [cluster, n1, , n3] = await startCluster()
+  assert.deepEqual(summaryOf(await survey(cluster, n1)), withVoters('n1 n2 n3'))
+  assert.deepEqual(summaryOf(await survey(cluster, n1, false)), withVoters('n1 n2 n3').slice(0, 2))
+  cluster.crash(n3)
+  await cluster.world.advance(4000)
+  assert.deepEqual(summaryOf(await survey(cluster, n1)), withVoters('n1 n2'))
+  cluster.start(n3)
+  await cluster.world.advance(4000)
+  assert.deepEqual(summaryOf(await survey(cluster, n1)), withVoters('n1 n2 n3'))
+})
+
+it('reports every group as unavailable when the majority is down', async () => {
+  const [cluster, n1, n2, n3] = await startCluster()
+  cluster.crash(n2)
+  cluster.crash(n3)
+  await cluster.world.advance(5000)
+  const { quorums, nodes } = await survey(cluster, n1)
+  assert.deepEqual(nodes, [n1, n2, n3])
+  assert.deepEqual(
+    quorums.map(({ name, healthy }) => [name, healthy]),
+    [
+      ['Chainfire', []],
+      ['the system group', []],
+      ['FlareDB', []],
+    ],
+  )
+})
+
+it('reports a node without a cluster as unavailable', async () => {
+  const cluster = new InlineCluster({ nodes: 1 })
+  const [node] = cluster.names as [NodeName]
+  const report = await surveyCluster({
+    node,
+    external: cluster.node(node).external(1),
+    hasFlare: true,
+    roster: () => undefined,
+  })
+  assert.deepEqual([report.nodes, summaryOf(report)], [[], ['Chainfire:  of 1']])
+})
