@@ -1,7 +1,7 @@
 /** Runs FlareDB's workload and checkers against real nodes. `run.ts` runs the same ones in the simulator. */
 
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
-import type { FlareBackground, WorkloadSpec } from '../engine/faults/schedule.ts'
+import type { WorkloadSpec } from '../engine/faults/schedule.ts'
 import type { CheckedLoad } from '../real/checked-load.ts'
 import type { RealHost } from '../real/host.ts'
 import type { Findings } from '../real/report.ts'
@@ -12,17 +12,6 @@ import { flareHistories } from './histories.ts'
 import { servedCalls } from './served-calls.ts'
 import { isUndetermined } from './workload/history.ts'
 import { FlareWorkload } from './workload/workload.ts'
-
-/** The other kinds of background work reach into the simulated nodes. */
-export const REAL_BACKGROUNDS: readonly FlareBackground[] = [
-  'regions',
-  'feeds',
-  'quotas',
-  'second-namespace',
-  'eventual',
-  'modes',
-  'drops',
-]
 
 /** Nothing else may write to these namespaces. */
 const NAMES = { main: 'checked', other: 'checked-other' }

@@ -1,17 +1,7 @@
 /** Says which calls of a FlareDB history the service has answered. Reports measure outages and latencies from these. */
 
 import type { ServedCall } from '../engine/suite.ts'
-import { type FlareCall, failuresOf } from './workload/history.ts'
-
-/** Any call may fail in these ways while there are faults. `failed` is a read whose response was lost. */
-export const UNAVAILABLE = [
-  'unavailable',
-  'undetermined',
-  'overloaded',
-  'no-space',
-  'locked',
-  'failed',
-]
+import { type FlareCall, failuresOf, UNAVAILABLE } from './workload/history.ts'
 
 /** Whether one of the schedule's clients has made the call, and not an administrator, a subscriber or a probe. */
 export const isOfClient = ({ client }: FlareCall): boolean => /^c\d+$/.test(client)

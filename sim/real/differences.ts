@@ -1,13 +1,23 @@
 /** What real processes cannot do, or do differently from the simulator. */
 
-import type { Fault, Schedule, Step } from '../engine/faults/schedule.ts'
+import type { Fault, FlareBackground, Schedule, Step } from '../engine/faults/schedule.ts'
 import { describeStep } from '../engine/faults/step-results.ts'
-import { REAL_BACKGROUNDS } from '../flaredb/real-load.ts'
 
 /** The limits of the config keys. */
 export const MIN_SNAPSHOT_COUNT = 10
 const MIN_DEAD_SECONDS = 10
 const MIN_REGION_BYTES = 1 << 20
+
+/** The other kinds of background work reach into the simulated nodes. */
+const REAL_BACKGROUNDS: readonly FlareBackground[] = [
+  'regions',
+  'feeds',
+  'quotas',
+  'second-namespace',
+  'eventual',
+  'modes',
+  'drops',
+]
 
 const UNSUPPORTED = {
   probe: 'only simulated clients probe a node',

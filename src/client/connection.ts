@@ -71,7 +71,7 @@ interface Link {
 }
 
 /** @internal */
-export class Connection implements Channel {
+class Connection implements Channel {
   readonly endpoint: string
   readonly #tls: ClientTls | undefined
   readonly #newClient: () => Client

@@ -30,7 +30,7 @@ export function goalsOf({ apis, events }: Service): string[] {
 export const covers = ({ goals }: Exception, goal: string): boolean =>
   goals.some((pattern) => matchesGlob(goal, pattern))
 
-export const exceptionFor = (goal: string): Exception | undefined =>
+const exceptionFor = (goal: string): Exception | undefined =>
   EXCEPTIONS.find((exception) => covers(exception, goal))
 
 export class Matrix {

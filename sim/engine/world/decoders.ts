@@ -8,14 +8,10 @@ export { identityKey, readIdentity } from '../../../src/actors/chainfire/group/d
 export { readLease, readMeta, readRevisions } from '../../../src/actors/chainfire/rows.ts'
 export { statePrefixes, switchKey } from '../../../src/actors/chainfire/state-keys.ts'
 export {
-  ALL_EVENTUAL,
   EventualKeys,
   readEventualRow,
 } from '../../../src/actors/flaredb/rows/eventual.ts'
-export {
-  NamespaceKeys,
-  versionOf as readVersionKey,
-} from '../../../src/actors/flaredb/rows/keyspace.ts'
+export { NamespaceKeys } from '../../../src/actors/flaredb/rows/keyspace.ts'
 export { readReplicaMeta, readVersionRow } from '../../../src/actors/flaredb/rows/region.ts'
 export { readPeerMarker } from '../../../src/actors/flaredb/rows/store.ts'
 export { decodeAdminRecord } from '../../../src/actors/iam/rows.ts'

@@ -1,7 +1,6 @@
 /** Checks that a call fails if it must, and otherwise only with an error that the documents allow in its situation. */
 
 import type { Violation } from '../../engine/report.ts'
-import { UNAVAILABLE } from '../served-calls.ts'
 import {
   type Failure,
   type FlareCall,
@@ -10,6 +9,7 @@ import {
   msOf,
   type NamespaceCall,
   resultOf,
+  UNAVAILABLE,
   type WatchCall,
 } from '../workload/history.ts'
 import { CLOCK_SKEW_MS } from './eventual.ts'

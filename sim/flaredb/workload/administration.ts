@@ -7,7 +7,7 @@ import type { Mode, NamespaceCall } from './history.ts'
 import { bytesOf } from './keys.ts'
 import { takeTimestamps } from './reads.ts'
 
-export const RETRY_US = 200_000
+const RETRY_US = 200_000
 
 /** Calls `attempt` until it resolves to something other than undefined and false. */
 export async function persist<T>(
@@ -37,7 +37,7 @@ export async function ask<T>(
 }
 
 /** Resolves to the regions of all namespaces, each namespace's in the order of their keys. */
-export async function listRegions(caller: Caller, namespace?: string): Promise<Region[]> {
+async function listRegions(caller: Caller, namespace?: string): Promise<Region[]> {
   const listed = await ask(caller, 'regions', async () => {
     const regions: Region[] = []
     for await (const region of caller.db.admin.regions(namespace)) regions.push(region)

@@ -245,3 +245,13 @@ export const msOf = (timestamp: bigint): number => Number(timestamp >> 16n)
 export const timestampAt = (ms: number): bigint => BigInt(ms) << 16n
 
 export const laterOf = (a: bigint, b: bigint): bigint => (a > b ? a : b)
+
+/** Any call may fail in these ways while there are faults. `failed` is a read whose response was lost. */
+export const UNAVAILABLE = [
+  'unavailable',
+  'undetermined',
+  'overloaded',
+  'no-space',
+  'locked',
+  'failed',
+]

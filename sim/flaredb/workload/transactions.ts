@@ -108,7 +108,7 @@ class Attempt {
 const ABORTED: Failure = { reason: 'conflict', text: 'the client has begun another attempt' }
 
 /** Runs a transaction through `transact`. Resolves to its error, if it has one. */
-export async function runTransaction(
+async function runTransaction(
   caller: Caller,
   tries: number,
   steps: (attempt: Attempt) => Promise<void>,

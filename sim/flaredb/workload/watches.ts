@@ -15,7 +15,7 @@ export interface WatchPlan
   readonly maxPauseUs: number
 }
 
-export function planWatch({ choose, random }: Caller, since: bigint | undefined): WatchPlan {
+function planWatch({ choose, random }: Caller, since: bigint | undefined): WatchPlan {
   return {
     namespace: choose.strongNamespace(),
     ...(choose.toss() ? choose.range() : { given: {}, range: ALL_KEYS }),

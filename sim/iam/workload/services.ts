@@ -28,7 +28,7 @@ const IAM_SERVICES: readonly ServiceDefinition[] = [
 ]
 
 /** All of them are behind the gate. */
-export const SERVICES: readonly ServiceDefinition[] = [
+const SERVICES: readonly ServiceDefinition[] = [
   ...IAM_SERVICES,
   ...[KVDefinition, WatchDefinition, LeaseDefinition, LockDefinition, ElectionDefinition],
   ...[ClusterDefinition, MaintenanceDefinition, AuthDefinition],

@@ -12,7 +12,6 @@ export type { WatchHandle, WatchListener, WatchRequest, WatchUpdate } from './ch
 export type { Outcome, Problem, ProblemReason } from './outcome.ts'
 export type { ScanPage } from './reader.ts'
 export type { CommitResult, NamedMutation } from './router.ts'
-export type { TimestampRange } from './timestamp-client.ts'
 export type { BatchPart, EventualPart, PartOutcome } from './writer.ts'
 
 /** A method's parameters without its callback. */

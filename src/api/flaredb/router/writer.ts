@@ -49,7 +49,7 @@ const SESSION_EXPIRED = errorOutcome(
   'the region cannot tell whether this session has sent the write before, so this attempt wrote nothing; if it was the first, send the write in a new session',
 )
 /** The error of an undetermined write contains these words if a full disk or quota has ended its retries. */
-export const RETRY_REFUSED = 'its retry was refused'
+const RETRY_REFUSED = 'its retry was refused'
 const EVENTUAL_UNDETERMINED = errorOutcome(
   'undetermined',
   'no replica replied in time, so this write may have been applied; it is safe to retry',
