@@ -10,16 +10,16 @@ import type { Bytes } from '../../src/base/bytes.ts'
 import type { RangeRequest, RequestOp, ResponseOp } from '../../src/core/chainfire/kv/types.ts'
 import type { RegisterCall } from '../engine/checkers/register-search.ts'
 import { keyText } from '../engine/checkers/timeline.ts'
-import type { Schedule } from '../engine/faults/schedule.ts'
+import type { Step } from '../engine/faults/schedule.ts'
 import { type ExportedHistory, registerHistories } from '../engine/jepsen.ts'
 import { type Call, isIndeterminate } from './workload/history.ts'
 
 export function chainfireHistories(
   calls: readonly Call[],
   generated: readonly string[],
-  schedule: Schedule,
+  timeline: readonly Step[],
 ): ExportedHistory[] {
-  const scripted = schedule.timeline.flatMap(({ fault }) =>
+  const scripted = timeline.flatMap(({ fault }) =>
     fault.kind === 'call' && 'key' in fault.request ? (fault.request.key ?? []) : [],
   )
   const keys = [...new Set([...generated, ...scripted])]

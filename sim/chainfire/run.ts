@@ -148,7 +148,7 @@ export class ChainfireSuite implements Suite {
     const responses = watches.flatMap((watch) => watch.responses)
     return {
       calls,
-      histories: () => chainfireHistories(calls, keys, this.#sim.schedule),
+      histories: () => chainfireHistories(calls, keys, this.#sim.schedule.timeline),
       served: calls.map(servedCall),
       indeterminate: calls.filter(isIndeterminate).length,
       totals: {

@@ -70,20 +70,20 @@ export function settingsOf({ cluster }: Schedule): string[] {
   ]
 }
 
+/** Whether the simulator's workload runs. Chainfire's cannot run beside scripted calls, whose keys it might delete. */
+export const hasCheckedLoad = ({ cluster, workload, timeline }: Schedule): boolean =>
+  workload.clients > 0 &&
+  (cluster.flare !== undefined || timeline.every(({ fault }) => fault.kind !== 'call'))
+
 /** One line for each step or setting, with the reason. */
 export interface Differences {
   readonly skipped: readonly string[]
   readonly approximated: readonly string[]
 }
 
-export function differencesOf({
-  timeline,
-  cluster,
-  clocks,
-  network = [],
-  workload,
-  expect,
-}: Schedule): Differences {
+export function differencesOf(schedule: Schedule): Differences {
+  const { timeline, cluster, clocks, network = [], workload, expect } = schedule
+  const isChecked = hasCheckedLoad(schedule)
   // Runs of config files and of runtime actors have the same clients and settings as their simulations.
   const isBuiltIn = !workload.runtime && !cluster.configured
   const flare = isBuiltIn ? cluster.flare : undefined
@@ -101,10 +101,15 @@ export function differencesOf({
       cluster.fidelity === 'adversarial' &&
       'cluster.fidelity: real links keep their frames in order',
     cluster.iam && 'cluster.iam: the nodes run with access: open',
-    isBuiltIn && workload.watchers > 0 && !flare && 'workload.watchers: no client watches',
+    isBuiltIn && workload.watchers > 0 && !isChecked && 'workload.watchers: no client watches',
     workload.largeKeys && !flare && 'workload.large-keys: no client makes large requests',
     workload.tickets && 'workload.tickets: no client creates or redeems tickets',
-    workload.leaseTtlUs && 'workload.lease-ttl: only scripted clients use leases',
+    workload.maintenance && 'workload.maintenance: no client acts as an operator',
+    workload.import && 'workload.import: no client imports',
+    workload.etcdAuth && 'workload.etcd-auth: the nodes run with access: open',
+    (workload.tightLimits || workload.quotaBytes !== undefined) &&
+      'workload.tight-limits and workload.quota: the nodes have their default limits',
+    workload.leaseTtlUs && !isChecked && 'workload.lease-ttl: only scripted clients use leases',
     workload.late && 'workload.late: real routers do not delay their requests',
     workload.routerCrashPpm &&
       'workload.router-crashes: real routers crash only with their threads',
@@ -118,8 +123,8 @@ export function differencesOf({
       'restart: a process also needs a second or more to start',
     isBuiltIn &&
       workload.clients > 0 &&
-      !flare &&
-      'workload: clients only get, put, delete and compare-and-set single keys',
+      !isChecked &&
+      'workload: beside scripted calls, clients only get, put, delete and compare-and-set single keys',
     flare &&
       `cluster.flare: regions split at 1 MiB or more, a store counts as down after ${MIN_DEAD_SECONDS} s or more, and other timings are those of production`,
   ]

@@ -1,13 +1,14 @@
 /** The real run of a schedule for Chainfire or FlareDB. A soak test adds its own loads to it. */
 
 import { retryFor } from '../../src/cli/smoke/check.ts'
+import { ChainfireLoad } from '../chainfire/real-load.ts'
 import { ScriptedClients } from '../clients/scripted.ts'
-import type { Schedule, Step } from '../engine/faults/schedule.ts'
+import type { Schedule, Step, WorkloadSpec } from '../engine/faults/schedule.ts'
 import { FlareLoad, type FlareLoadOptions } from '../flaredb/real-load.ts'
 import { openAccounts } from './bank.ts'
 import type { CheckedLoad } from './checked-load.ts'
 import type { RealCluster } from './cluster.ts'
-import { settingsOf } from './differences.ts'
+import { hasCheckedLoad, settingsOf } from './differences.ts'
 import { type Clock, History } from './history.ts'
 import { RealHost } from './host.ts'
 import type { Injector } from './injector.ts'
@@ -37,6 +38,8 @@ interface Soak {
   onLine(node: string, line: string): void
   /** Replaces the options of FlareDB's checked load. */
   readonly flare: Partial<FlareLoadOptions>
+  /** The workload of Chainfire's checked load. */
+  readonly chainfire: WorkloadSpec
   /** Must be safe to repeat. */
   setUp(cluster: RealCluster): Promise<void>
   play(playing: Playing): Promise<Added>
@@ -68,16 +71,22 @@ function checkedLoadsOf(
   soak: Soak | undefined,
 ): CheckedLoad[] {
   const { seed, timeline, workload } = schedule
-  if (!schedule.cluster.flare || workload.clients === 0) return []
   const nodes = new Map(cluster.nodes.map(({ name, local }) => [local.endpoint, name]))
+  const newHost = () => new RealHost({ nodes, seed, clock, faults: callFaults })
   const undoesWrites = ({ fault }: Step): boolean =>
     ['wipe', 'delay-calls', 'repeat-calls'].includes(fault.kind) || ('dead' in fault && fault.dead)
-  const options = {
-    spec: workload,
-    keepsEventualWrites: !timeline.some(undoesWrites),
-    ...soak?.flare,
-  }
-  return [new FlareLoad(new RealHost({ nodes, seed, clock, faults: callFaults }), options)]
+  const flare = { spec: workload, keepsEventualWrites: !timeline.some(undoesWrites) }
+  if (soak)
+    return [
+      new FlareLoad(newHost(), { ...flare, ...soak.flare }),
+      new ChainfireLoad(newHost(), soak.chainfire),
+    ]
+  if (!hasCheckedLoad(schedule)) return []
+  return [
+    schedule.cluster.flare
+      ? new FlareLoad(newHost(), flare)
+      : new ChainfireLoad(newHost(), workload),
+  ]
 }
 
 function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined): RealClients {

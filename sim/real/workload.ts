@@ -54,7 +54,8 @@ export class Workload {
     this.#cluster = cluster
     this.#clock = clock
     this.#history = history
-    this.#keys = Array.from({ length: schedule.workload.keys }, (_, i) => `register/${i}`)
+    // These sort before the keys of Chainfire's checked load, whose range deletes would otherwise reach them.
+    this.#keys = Array.from({ length: schedule.workload.keys }, (_, i) => `data/${i}`)
   }
 
   /** Runs the clients while `goesOn` is true. */

@@ -35,6 +35,8 @@ export interface Witness {
   readonly leases?: readonly LeaseLifetime[]
   /** The committed states of etcd's users. Without them, the gate's decisions are not checked. */
   readonly auth?: AuthWitness
+  /** Whether a key belongs to another workload, whose own checkers explain its changes. */
+  isForeign?(key: Uint8Array): boolean
   readonly limits: Limits
   /** Automatic compaction keeps at least this many revisions. */
   readonly keepRevisions: number
@@ -61,10 +63,11 @@ export function checkChainfire(histories: Histories, witness: Witness): Violatio
       (auth !== undefined && DENIAL.test(error)) ||
       (limits.isMemoryScarce && OUT_OF_MEMORY.test(error)),
   }
-  const isOfLocks = (key: Uint8Array): boolean =>
-    locks !== undefined && keyText(key).startsWith(QUEUE_PREFIX)
+  const isCheckedElsewhere = (key: Uint8Array): boolean =>
+    (locks !== undefined && keyText(key).startsWith(QUEUE_PREFIX)) ||
+    witness.isForeign?.(key) === true
   return [
-    ...checkLinearizable(calls, timeline, isOfLocks),
+    ...checkLinearizable(calls, timeline, isCheckedElsewhere),
     ...checkErrors(calls, models),
     ...checkWatches(watches, timeline, {
       maxCompaction: (revision, atUs) => models.compactions.atMost(revision, atUs),

@@ -73,10 +73,10 @@ const OPERATIONS: Readonly<Record<string, readonly [weight: number, Operation]>>
 }
 
 /** Returns the operations of one seed, each as often as its weight says. */
-export const chooseOperations = (random: RandomStream): Operation[] =>
+export const chooseOperations = (random: RandomStream, usesAll = false): Operation[] =>
   Object.entries(OPERATIONS).flatMap(([name, [weight, operation]]) => {
     const isDisabled = random.below(6) === 0 && name !== 'put' && name !== 'get'
-    return isDisabled ? [] : Array.from({ length: weight }, () => operation)
+    return isDisabled && !usesAll ? [] : Array.from({ length: weight }, () => operation)
   })
 
 function getRange(c: Client): Request {
@@ -91,7 +91,9 @@ function getPast(c: Client): Request {
 }
 
 function compact(c: Client): Request {
-  const command = { op: 'compact', revision: revisionBack(c, -3, c.oneIn(3) ? 3 : 80) } as const
+  const wanted = revisionBack(c, -3, c.oneIn(3) ? 3 : 80)
+  const revision = Math.min(wanted, c.context.maxCompaction?.() ?? wanted)
+  const command = { op: 'compact', revision } as const
   return { type: 'write', command, physical: c.oneIn(3) }
 }
 
@@ -115,7 +117,7 @@ function putsOfSomeKeys(c: Client, options: Parameters<typeof putOf>[2]): Reques
 function wideTxn(c: Client): Request {
   const { key, rangeEnd } = rangeOf(c.key(), '\0')
   const compare: Compare = { ...modIs('', c.context.seenRevision), key, rangeEnd, result: 'less' }
-  const readAll = readOp('\0', '\0')
+  const readAll = readOp(c.context.firstKey ?? '\0', '\0')
   const puts = putsOfSomeKeys(c, { lease: c.oneIn(4) ? 0n : c.lease(), prevKv: true })
   const deletion: RequestOp = { op: 'delete-range', request: { key, rangeEnd, prevKv: true } }
   return write(txn([compare], [readAll, ...puts, readAll], [readAll, deletion, readAll]))

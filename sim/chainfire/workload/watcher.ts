@@ -184,7 +184,9 @@ export class Watcher extends Caller {
   #anyWatch(): WatchCreate {
     const { random } = this
     const { keys, seenRevision } = this.context
-    const [key, end] = this.oneIn(3) ? [random.pick(['', '\0']), '\0'] : randomSpan(random, keys)
+    const [key, end] = this.oneIn(3)
+      ? [this.context.firstKey ?? random.pick(['', '\0']), '\0']
+      : randomSpan(random, keys)
     const start = this.oneIn(30) ? -1 : Math.max(0, seenRevision - random.between(-10, 20))
     return watchOf(key, end, this.oneIn(6) ? 0 : start, {
       ...this.#someOptions(),

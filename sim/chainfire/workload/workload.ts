@@ -80,7 +80,7 @@ export class ChainfireWorkload {
   start(): void {
     const { context, operator } = this
     const { host, spec } = context
-    const operations = chooseOperations(host.random('operations', ''))
+    const operations = chooseOperations(host.random('operations', ''), context.usesAllOperations)
     const leases: bigint[] = []
     for (let number = 1; number <= spec.clients; number++) {
       const client = new Client(context, number, leases)

@@ -12,10 +12,6 @@ import type { History } from '../history.ts'
 import { call } from './loads.ts'
 import { LASTING_NODE } from './schedule.ts'
 
-export async function compact({ kv }: PlasmaClient): Promise<void> {
-  await kv.compact((await kv.get('ready')).revision)
-}
-
 /** A download may fail, but a damaged one is a violation. */
 export async function backUp(client: PlasmaClient, directory: string, history: History) {
   const file = join(directory, 'soak.backup')
@@ -36,9 +32,9 @@ export async function backUp(client: PlasmaClient, directory: string, history: H
 /** Lets a lease expire, and watches for the deletion of its key. */
 export async function expireLease(client: PlasmaClient): Promise<void> {
   const { id } = await client.lease.grant(2)
-  const { revision } = await client.kv.put('leased', '', { lease: id })
+  const { revision } = await client.kv.put('data/leased', '', { lease: id })
   const options = { startRevision: revision, signal: AbortSignal.timeout(30_000) }
-  for await (const { events } of client.watch('leased', options))
+  for await (const { events } of client.watch('data/leased', options))
     if (events.some(({ type }) => type === 'delete')) return
   throw new Error('the watch saw no deletion')
 }

@@ -16,7 +16,7 @@ import { storeSuite } from '../store-suite.ts'
 import { SERVE_TIMEOUT_MS } from '../suite.ts'
 import { Workload } from '../workload.ts'
 import { deployActors, writeProject } from './actors.ts'
-import { backUp, compact, crashActors, expireLease, killActors } from './chores.ts'
+import { backUp, crashActors, expireLease, killActors } from './chores.ts'
 import { hotKeys } from './hot-keys.ts'
 import { Journal } from './journals.ts'
 import { formatLevel } from './level.ts'
@@ -24,7 +24,7 @@ import { DEADLINE_MS, items, jobs, type Load, orders, room } from './loads.ts'
 import { Reloads } from './reloads.ts'
 import { awaitEmpty } from './remains.ts'
 import { Samples } from './samples.ts'
-import { CHECKED_WORKLOAD, soakSchedule } from './schedule.ts'
+import { CHAINFIRE_WORKLOAD, FLARE_WORKLOAD, soakSchedule } from './schedule.ts'
 import { attackers, honestUser, type Ports } from './users.ts'
 import { Workers } from './workers.ts'
 
@@ -68,7 +68,8 @@ export async function runSoak(
       'users.port=0',
       ...issuer.sets,
     ],
-    flare: { spec: CHECKED_WORKLOAD, keepVersionsMs: 1000 * retentionSecondsOf(durationUs) },
+    chainfire: CHAINFIRE_WORKLOAD,
+    flare: { spec: FLARE_WORKLOAD, keepVersionsMs: 1000 * retentionSecondsOf(durationUs) },
     onLine(node, line) {
       reloads.onLine(node, line)
       appendFileSync(log, `${node} ${line}\n`)
@@ -129,7 +130,6 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
   }
   const chores = {
     ...earlyChores,
-    compact: () => compact(client),
     backup: () => backUp(client, directory, history),
     'lease-expiry': () => expireLease(client),
     reload: () => reloads.reload(cluster),

@@ -26,10 +26,16 @@ workload: { clients: 4, keys: 64, think-time: 1s, value-size: 16KiB }
 timeline: []
 `
 
-/** The workload of the simulator's suites, with every operation. It runs beside the clients above, in namespaces of its own. */
-export const CHECKED_WORKLOAD: WorkloadSpec = {
-  ...{ clients: 3, watchers: 1, keys: 10, operations: 0, thinkTimeUs: 500_000, valueBytes: 0 },
+/** The workload of the simulator's Chainfire suite. It runs beside the clients above, on keys of its own. */
+export const CHAINFIRE_WORKLOAD: WorkloadSpec = {
+  ...{ clients: 3, watchers: 2, keys: 10, operations: 0, thinkTimeUs: 500_000, valueBytes: 0 },
   keyShape: 'binary',
+}
+
+/** The workload of the simulator's FlareDB suites, with every operation. It has namespaces of its own. */
+export const FLARE_WORKLOAD: WorkloadSpec = {
+  ...CHAINFIRE_WORKLOAD,
+  watchers: 1,
   mix: FLARE_OPERATION_NAMES,
   background: ['regions', 'feeds', 'modes', 'drops'],
 }
