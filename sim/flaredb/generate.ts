@@ -66,6 +66,7 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
     generateBackground(randomness, profile),
   )
   const hasHotKey = randomness.stream('hot-key', '').below(4) === 0
+  const isUndisturbed = profile.isCalm && randomness.stream('undisturbed', '').below(3) === 0
   const flare = generateLimits(randomness.stream('limits', ''), workload, hasHotKey)
   const {
     cluster,
@@ -80,6 +81,7 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
       step,
       { ...step, fault: RACES },
     ]),
+    ...(isUndisturbed ? generateTransfers(randomness.stream('fault', 'transfers')) : []),
     ...(hasHotKey ? generateHotKey(randomness.stream('fault', 'hot-key')) : []),
   ]
   const timeline = [
@@ -92,9 +94,7 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
     workload: { ...workload, ...(reservations && { reservations }) },
     timeline: timeline.sort((a, b) => a.atUs - b.atUs),
   })
-  return profile.isCalm && randomness.stream('undisturbed', '').below(3) === 0
-    ? undisturbed(schedule)
-    : schedule
+  return isUndisturbed ? undisturbed(schedule) : schedule
 }
 
 export const postpone = (steps: readonly Step[], byUs: number): Step[] =>
@@ -183,7 +183,7 @@ function generateLimits(
     keepVersionsMs: random.pick([1000, 3000, 6000, 600_000]),
     collectEveryMs: random.pick([500, 2000]),
     windowMs: random.pick([300, 1000, 1500]),
-    sessions: random.pick([2, 5, undefined, undefined]),
+    ...sessionLimit(random.pick([2, 5, undefined, undefined])),
     merge: random.below(3) === 0,
     ...(isEventual && { tombstonesMs }),
     // Only a region without other replicas can be lost altogether while the system group survives.
@@ -191,6 +191,8 @@ function generateLimits(
     ...(uncommittedBytes && { uncommittedBytes }),
   }
 }
+
+const sessionLimit = (sessions: number | undefined) => sessions && { sessions }
 
 /** Chooses the size of the cluster, and the steps that change its members or stores. */
 function generateMembers(
@@ -266,6 +268,18 @@ function generateHotKey(random: RandomStream): Step[] {
     fault,
   })
   return [...bursts, ...interruptions.map(interrupt)]
+}
+
+/** Moves leaders in quick succession, each time during a burst of writes. A transfer takes a millisecond, so chance alone rarely does that. */
+function generateTransfers(random: RandomStream): Step[] {
+  const startUs = random.below(FAULT_WINDOW_US / 4)
+  const faults: readonly Fault[] = [
+    { kind: 'probe', node: 'all', calls: 'hot-key', intervalUs: SECOND },
+    { kind: 'region', action: 'transfer', tries: 1 },
+  ]
+  return Array.from({ length: 12 }, (_, i) => startUs + (i * SECOND) / 10).flatMap((atUs) =>
+    faults.map((fault) => ({ atUs, forUs: Number(fault.kind === 'probe'), fault })),
+  )
 }
 
 /**

@@ -156,7 +156,8 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     })
     const failingServer = await openServerOn(failing('leader-changed'))
     const failingEndpoint = `127.0.0.1:${failingServer.port}`
-    const client = connect({ endpoints: [failingEndpoint, server.endpoint] })
+    const endpoints = [failingEndpoint, server.endpoint]
+    const [client, reader] = [connect({ endpoints }), connect({ endpoints })]
     const failure = await failureOf(client.kv.put('a', '1'))
     assert.deepEqual(
       [failure.outcome, failure.endpoint, failure.message],
@@ -164,8 +165,11 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     )
     assert.equal(requests, 1)
     assert.equal((await client.kv.get('a')).count, 0)
+    assert.equal(requests, 1, 'after the failure, the client has left that node')
+    assert.equal((await reader.kv.get('a')).count, 0)
     assert.equal(requests, 2)
     client.close()
+    reader.close()
 
     const leaderless = await openServerOn(failing('no-leader'))
     const other = connect({ endpoints: [`127.0.0.1:${leaderless.port}`, server.endpoint] })

@@ -256,7 +256,15 @@ export type ActorFault = (typeof ACTOR_FAULTS)[number]
 export const FLARE_OPERATION_NAMES = [
   ...(['put', 'delete', 'compare-and-set', 'batch', 'delete-range'] as const),
   ...(['get', 'get-past', 'scan', 'scan-past', 'checksum', 'timestamps', 'watch'] as const),
-  ...(['transact', 'transfer', 'append', 'commit-repeatedly', 'burst', 'race'] as const),
+  ...([
+    'transact',
+    'transfer',
+    'append',
+    'lock-keys',
+    'commit-repeatedly',
+    'burst',
+    'race',
+  ] as const),
   ...(['eventual-write', 'eventual-read', 'eventual-delete-range'] as const),
   ...(['largest-value', 'invalid', 'inspect', 'reconnect'] as const),
 ] as const

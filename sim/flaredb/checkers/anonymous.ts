@@ -16,7 +16,7 @@ import {
 } from '../workload/history.ts'
 import { type Effect, type Write, writesByKey } from './effects.ts'
 import { type Context, finding, quote } from './findings.ts'
-import { END_OF_TIME, type Entry, type Ledger } from './ledger.ts'
+import { END_OF_TIME, type Entry } from './ledger.ts'
 
 /** A call that may have made one version of a key. */
 interface Suspect {
@@ -134,7 +134,8 @@ interface KeyCase {
   readonly writes: readonly Write[]
 }
 
-function* matchKey({ ledger }: Context, keyCase: KeyCase, counts: Counts): Generator<Violation> {
+function* matchKey(context: Context, keyCase: KeyCase, counts: Counts): Generator<Violation> {
+  const { ledger } = context
   const { namespace, key, suspects, entries, writes } = keyCase
   const replaced = ({ at }: Entry) => ledger.rowAt(namespace, key, at - 1n, at)
   const fits = (suspect: Suspect, entry: Entry): boolean =>
@@ -146,7 +147,7 @@ function* matchKey({ ledger }: Context, keyCase: KeyCase, counts: Counts): Gener
       !ledger.isComplete(namespace, entry.at - 1n, entry.at))
   for (const entry of unmatched(
     entries,
-    [...suspects, ...repeatsAfterResets(ledger, keyCase)],
+    [...suspects, ...repeatsAfterResets(context, keyCase)],
     (one, suspect) => fits(suspect, one),
   )) {
     const what = entry.value === undefined ? 'was deleted' : `got the value ${quote(entry.value)}`
@@ -188,8 +189,14 @@ function* matchKey({ ledger }: Context, keyCase: KeyCase, counts: Counts): Gener
 /** No copy of a request arrives later than this after its call has returned. */
 const MAX_DELAY_US = 20_000_000
 
-/** A reset forgets the sessions, so a copy of an earlier request that arrives afterwards is applied again. */
-function repeatsAfterResets(ledger: Ledger, { namespace, writes }: KeyCase): Suspect[] {
+/**
+ * A reset forgets the sessions, so a copy of an earlier request that arrives afterwards is applied again. The
+ * call's answer may be that of either copy.
+ */
+function repeatsAfterResets(
+  { ledger, bounds }: Context,
+  { namespace, writes }: KeyCase,
+): Suspect[] {
   return ledger.lossesOf(namespace).flatMap(({ at, unknownSince = at, sinceUs }) =>
     writes
       .filter(
@@ -203,7 +210,7 @@ function repeatsAfterResets(ledger: Ledger, { namespace, writes }: KeyCase): Sus
         value,
         expect,
         isCertain: false,
-        from: unknownSince,
+        from: (call.returnUs ?? sinceUs) >= sinceUs ? bounds.of(call)[0] : unknownSince,
         to: END_OF_TIME,
       })),
   )

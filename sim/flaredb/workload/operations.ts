@@ -8,7 +8,7 @@ import { deleteRangeEventually, readEventually, writeEventually } from './eventu
 import { MAX_VALUE_BYTES, sendInvalidRequest } from './invalid.ts'
 import { MAX_KEY_BYTES } from './keys.ts'
 import { checksum, get, getKeys, scan, someTimestamp, takeTimestamps } from './reads.ts'
-import { append, commitRepeatedly, transact, transfer } from './transactions.ts'
+import { append, commitRepeatedly, lockKeys, transact, transfer } from './transactions.ts'
 import { catchUp } from './watches.ts'
 import { batch, burst, compareAndSet, deleteRange, put, remove, writeKey } from './writes.ts'
 
@@ -52,6 +52,7 @@ const OPERATIONS: Readonly<Record<FlareOperation, readonly [weight: number, Oper
     (caller) => transfer(caller, caller.choose.strongNamespace(), caller.choose.keysToWrite(4)),
   ],
   append: [2, append],
+  'lock-keys': [1, lockKeys],
   'commit-repeatedly': [2, (caller, { anyCaller }) => commitRepeatedly(caller, anyCaller())],
   burst: [1, writeBurst],
   race: [1, race],

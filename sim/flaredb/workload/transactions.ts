@@ -196,6 +196,14 @@ export function transfer(caller: Caller, namespace: string, keys: readonly strin
   })
 }
 
+/** Only locks some keys. That puts a record above the value of each, which reads must skip. */
+export function lockKeys(caller: Caller): Promise<unknown> {
+  const [namespace, keys] = [caller.choose.strongNamespace(), caller.choose.keysToWrite(5)]
+  return runTransaction(caller, 1, async (attempt) => {
+    for (const key of keys) attempt.lock(namespace, key)
+  })
+}
+
 /** Reads some lists, and appends to some of them. A retry may thus write keys that it has not reserved. */
 export function append(caller: Caller): Promise<unknown> {
   const { choose, random } = caller

@@ -84,7 +84,11 @@ export class Admin {
       else if (state === 'gone' && peers > 0) {
         const text = `store ${name} still holds ${peers} replicas: set it draining and wait`
         reject(caller, 'busy', text)
-      } else if (state !== 'gone' && this.#hasLeft(name)) {
+      } else if (
+        (state === 'up' || store.state === 'gone') &&
+        state !== 'gone' &&
+        this.#hasLeft(name)
+      ) {
         // Nothing would ever remove the store again, and changes of mode would wait for it for ever.
         reject(
           caller,
