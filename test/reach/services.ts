@@ -33,4 +33,45 @@ export const SERVICES: readonly Service[] = [
     seeds: { requests: 100, flare: 40, mode: 30, eventual: 20, feed: 20, placement: 6 },
     code: { client: ['src/client/flaredb'], handlers: ['src/api/flaredb'] },
   },
+  {
+    name: 'chainfire',
+    apis: [
+      ...['KV', 'Watch', 'Lease', 'Cluster', 'Maintenance', 'Auth'].map(
+        (name) => `etcdserverpb.${name}`,
+      ),
+      ...['v3lockpb.Lock', 'v3electionpb.Election', 'plasma.v1.Import'],
+    ],
+    events: {
+      collect: ['history.auto-compacted'],
+      expire: ['lease.expiry-sliced'],
+      elect: ['raft.elected'],
+      snapshot: ['raft.snapshot-installed'],
+    },
+    seeds: { chainfire: 100, maintenance: 40 },
+    code: {
+      client: ['src/client/chainfire'],
+      handlers: ['src/api/chainfire'],
+      gate: ['src/api/gate/etcd-auth-gate.ts', 'src/api/gate/etcd-auth.ts'],
+    },
+  },
+  {
+    name: 'iam',
+    apis: ['Admin', 'Audit', 'Authz', 'Credentials', 'Token'].map((name) => `iam.v1.Iam${name}`),
+    events: {
+      collect: ['audit.log-trimmed', 'audit.changes-trimmed'],
+      elect: ['raft.elected'],
+      snapshot: ['raft.snapshot-installed'],
+    },
+    seeds: { iam: 60, tenants: 20 },
+    code: {
+      client: ['src/client/iam'],
+      handlers: ['src/api/iam'],
+      gate: [
+        'src/api/gate/iam-gate.ts',
+        'src/api/gate/rules.ts',
+        'src/api/gate/open-streams.ts',
+        'src/api/access',
+      ],
+    },
+  },
 ]
