@@ -270,15 +270,21 @@ function generateHotKey(random: RandomStream): Step[] {
   return [...bursts, ...interruptions.map(interrupt)]
 }
 
-/** Moves leaders in quick succession, each time during a burst of writes. A transfer takes a millisecond, so chance alone rarely does that. */
+/**
+ * Moves leaders in quick succession, each time during a stream of writes. A transfer takes a millisecond, so chance alone rarely does
+ * that. It happens early, while there are so few regions that many of the writes go to the one that is transferred.
+ */
 function generateTransfers(random: RandomStream): Step[] {
-  const startUs = random.below(FAULT_WINDOW_US / 4)
-  const faults: readonly Fault[] = [
-    { kind: 'probe', node: 'all', calls: 'hot-key', intervalUs: SECOND },
-    { kind: 'region', action: 'transfer', tries: 1 },
-  ]
-  return Array.from({ length: 12 }, (_, i) => startUs + (i * SECOND) / 10).flatMap((atUs) =>
-    faults.map((fault) => ({ atUs, forUs: Number(fault.kind === 'probe'), fault })),
+  const startUs = random.below(SECOND / 2)
+  return Array.from({ length: 6 }, (_, i) => startUs + (i * SECOND) / 20).flatMap(
+    (atUs): Step[] => [
+      {
+        atUs,
+        forUs: 10_000,
+        fault: { kind: 'probe', node: 'all', calls: 'puts', intervalUs: 400 },
+      },
+      { atUs, forUs: 0, fault: { kind: 'region', action: 'transfer', tries: 1 } },
+    ],
   )
 }
 

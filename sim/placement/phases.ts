@@ -79,8 +79,12 @@ export class PlacementPhases {
     if (led.length < groups.length) return [`with [${down}] down, a region has no leader`]
 
     const byZone = Map.groupBy(report.nodes, (node) => this.#model.zoneOf(node))
+    // A voter without a zone could be in any of them, so the report then makes no claim about zones.
+    const knowsZones = led.every(({ voters }) =>
+      voters.every((node) => down.some((name) => name === node) || this.#model.zoneOf(node)),
+    )
     const criticalZones = [...byZone]
-      .filter(([zone, nodes]) => zone && isFatal(nodes))
+      .filter(([zone, nodes]) => knowsZones && zone && isFatal(nodes))
       .map(([zone]) => zone)
       .sort()
     const spareNodes = Math.min(...fatalSets.map((lost) => lost.length)) - 1

@@ -439,7 +439,7 @@ export type Fault =
   | {
       readonly kind: 'probe'
       readonly node: Target
-      readonly calls: 'reads' | 'races' | 'hot-key' | 'flurry'
+      readonly calls: 'reads' | 'races' | 'puts' | 'hot-key' | 'flurry'
       readonly intervalUs: number
     }
   /** Pauses the workload, so that groups become quiescent. */

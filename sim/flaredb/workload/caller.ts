@@ -1,7 +1,7 @@
 /** A *caller* is one user's program: a shipped client, whose calls it enters into the history. */
 
 import type { Bytes } from '../../../src/base/bytes.ts'
-import type { ClientEnvironment } from '../../../src/client/channel.ts'
+import type { Attempt, ClientEnvironment } from '../../../src/client/channel.ts'
 import { Endpoints } from '../../../src/client/endpoints.ts'
 import { Calls } from '../../../src/client/flaredb/calls.ts'
 import { FlareClient } from '../../../src/client/flaredb/client.ts'
@@ -157,25 +157,34 @@ export class Caller {
     knowledge.learn(call)
   }
 
-  /** The client chooses the session of a put by itself, so the history can learn it only from the request. */
-  #recordingTags({ clock, openChannel }: ClientEnvironment): ClientEnvironment {
-    const record = (request: Bytes): void => {
-      const { value, session } = PutRequest.decode(request)
-      const call = this.#puts.get(textOf(value))
-      if (call) call.tag = session
-    }
+  /** Lets the history see the single attempts of puts, which the client makes by itself. */
+  #observingPuts({ clock, openChannel }: ClientEnvironment): ClientEnvironment {
     return {
       clock,
-      openChannel(endpoint, tls) {
+      openChannel: (endpoint, tls) => {
         const channel = openChannel(endpoint, tls)
         const unary = channel.unary.bind(channel)
         channel.unary = (attempt, request, onFields) => {
-          if (attempt.path === PUT_PATH) record(request)
-          return unary(attempt, request, onFields)
+          const response = unary(attempt, request, onFields)
+          if (attempt.path === PUT_PATH) this.#observePut(attempt, request, response)
+          return response
         }
         return channel
       },
     }
+  }
+
+  /** Records the session that the client has chosen, and an `undetermined` error that its retry would hide from the checkers. */
+  #observePut({ timeoutMs }: Attempt, request: Bytes, response: Promise<Bytes>): void {
+    const { namespace, value, session } = PutRequest.decode(request)
+    const put = this.#puts.get(textOf(value))
+    if (put) put.tag = session
+    const invokeUs = this.shared.host.nowUs
+    response.catch(({ message: text }: Error) => {
+      if (!text.startsWith('flaredb: undetermined')) return
+      const call = this.begin({ type: 'other', method: 'attempt of a put', namespace })
+      this.end(Object.assign(call, { invokeUs, timeoutMs }), { reason: 'undetermined', text })
+    })
   }
 
   #connect(): void {
@@ -187,7 +196,7 @@ export class Caller {
     const timeoutMs = !isPatient && knowledge.style.hurries ? random.pick(TIMEOUTS_MS) : 10_000
     this.#timeoutMs = timeoutMs
     const sessions = isPatient || random.below(4) > 0
-    const environment = this.#recordingTags(host.environmentOf(this.name))
+    const environment = this.#observingPuts(host.environmentOf(this.name))
     this.db = new FlareClient({ endpoints, timeoutMs, sessions }, environment)
     this.#calls = new Calls(new Endpoints({ endpoints, timeoutMs, tls: undefined }, environment))
   }

@@ -189,6 +189,7 @@ export interface OtherCall extends BaseCall<{ readonly problem?: string | undefi
   readonly type: 'other'
   /** The reason with which the call must fail, unless the cluster is unavailable. */
   readonly mustFail?: string
+  readonly namespace?: string
 }
 
 export type FlareCall =
