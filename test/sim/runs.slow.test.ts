@@ -29,10 +29,11 @@ it('the trace is determined by the seed across processes', async () => {
 
 it('several seeds pass, each with a fault during a call', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const report = await runSchedule(scheduleForSeed('chainfire', seed))
+    const schedule = scheduleForSeed('chainfire', seed)
+    const report = await runSchedule(schedule)
     assert.equal(report.verdict, 'pass', formatFailure(report))
     assert.ok(isEffective(report), formatSummary(report))
-    assert.ok(report.counts.operations >= 2000, formatSummary(report))
+    assert.ok(report.counts.operations >= schedule.workload.operations, formatSummary(report))
     assert.ok(report.counts.concurrentPairs > 0, formatSummary(report))
   }
 })
