@@ -22,11 +22,7 @@ export const FLARE = [
   mutant(
     'removed-store-comes-back',
     'the store of a node that has left the cluster stays gone',
-    edit(
-      'actors/flaredb/placement-driver/admin.ts',
-      "state !== 'gone' && this.#hasLeft(name)",
-      "name === '' && this.#hasLeft(name)",
-    ),
+    edit('actors/flaredb/placement-driver/admin.ts', 'this.#hasLeft(name)', "name === ''"),
   ),
   mutant(
     'abandoned-write-pipelined',

@@ -5,6 +5,7 @@
  */
 
 import { hash } from 'node:crypto'
+import { GROUP_LIMITS } from '../../src/actors/options.ts'
 import { OPEN_GATE } from '../../src/api/access/gate.ts'
 import { NodeActivity } from '../../src/api/backup/activity.ts'
 import { type Membership, memberIdOf } from '../../src/api/chainfire/membership.ts'
@@ -108,8 +109,10 @@ export class Server {
           isRemote: ({ address }) => address !== '127.0.0.1',
         })
 
+    // A router that gave up sooner than locks expire would never send a commit after its rollback, as real ones do.
+    const limits = { ...tree.limits, requestTimeoutMs: GROUP_LIMITS.requestTimeoutMs }
     const flare = flareRouter(
-      spec,
+      { tree: { ...tree, limits } },
       this.#untilClosed(settings.flareCaller?.(lasting, crash) ?? lasting),
       deps,
     )

@@ -1,14 +1,15 @@
-# Some requests are later than locks last. Readers roll those transactions back, and the commits arrive afterwards.
+# A node is cut off for longer than locks last, while its router is between prewrite and commit.
+# Readers roll those transactions back, and the commits arrive afterwards.
 schedule: 1
 name: commit-without-lock
-seed: 1
-cluster: { flare: { split-size: 2KiB } }
+seed: 6
+cluster: { flare: { split-size: 4KiB } }
 workload:
   clients: 18
-  keys: 24
-  duration: 8s
+  keys: 64
+  duration: 20s
   think-time: 100ms
-  mix: [transfer, transfer, scan-past]
-  late: { share: 100%, by: 100ms..150ms }
+  mix: [transfer, transfer, get]
+  late: { share: 100%, by: 20ms..40ms }
 timeline:
-  - { at: 4s, for: 3800ms, pause: { node: region-leader } }
+  - { at: 2s, every: 7s, until: 17s, for: 4500ms, pause: { node: follower } }
