@@ -73,7 +73,10 @@ export async function recoverByForce(sim: Simulation, workload: FlareWorkload): 
       ?.peers.map(({ store }) => store as string) ?? []
   const lost = stores.slice(0, 2)
   world.flare?.stopFollowingRegions()
-  for (const name of lost) injector.holdDown(world.node(name))
+  for (const name of lost) {
+    injector.holdDown(world.node(name))
+    caller.shared.knowledge.lostStores.add(name)
+  }
   let end: (() => void) | undefined
   const recover = (force: boolean) =>
     ask(caller, 'recover', () => caller.db.admin.recover(lost, { force, recreate: force }))

@@ -1,5 +1,6 @@
 /** Mutants of eventual namespaces and of mode changes. */
 
+import { WITHOUT_SCAN_CHECK } from './flare.ts'
 import { edit, mutant } from './mutant.ts'
 
 export const EVENTUAL = [
@@ -60,6 +61,12 @@ export const EVENTUAL = [
 ]
 
 export const MODE = [
+  mutant(
+    'scan-outlasts-mode',
+    'a strong read fails if the change to eventual mode deletes its rows while it scans',
+    edit('actors/flaredb/region/peer.ts', '    this.#reads.abortScans()\n', ''),
+    WITHOUT_SCAN_CHECK,
+  ),
   mutant(
     'seal-not-waited-for',
     'rows are converted only after every replica is sealed and has sent its rows',

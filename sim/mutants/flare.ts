@@ -3,7 +3,7 @@
 import { edit, mutant } from './mutant.ts'
 
 /** A mutant must be caught by what clients see, so this removes the assertion that compares the scan cache with the disk. */
-const WITHOUT_SCAN_CHECK = edit(
+export const WITHOUT_SCAN_CHECK = edit(
   'actors/flaredb/region/reads.ts',
   "stored.op !== 'scan' ||",
   'true ||',

@@ -6,4 +6,73 @@ export interface Exception {
   readonly reason: string
 }
 
-export const EXCEPTIONS: readonly Exception[] = []
+/** No workload could reach these. */
+const IMPOSSIBLE: readonly Exception[] = [
+  {
+    goals: ['iam.v1.{Effect,PrincipalKind}.*_UNSPECIFIED'],
+    reason: 'Protobuf requires a zero value in each enum. These have no meaning.',
+  },
+  {
+    goals: [
+      'etcdserverpb.LeaseGrantResponse.error',
+      'etcdserverpb.{Defragment,MoveLeader}Response.header',
+      'etcdserverpb.SnapshotResponse.{header,version}',
+    ],
+    reason: "Chainfire never sets these fields of etcd's responses.",
+  },
+  {
+    goals: ['etcdserverpb.Downgrade{Response,Info}.*'],
+    reason: 'Chainfire refuses every downgrade, so it never reports one.',
+  },
+  {
+    goals: [
+      'flaredb.v1.ReplicaState.CORRUPT',
+      'flaredb.v1.ReplicaDigest.text',
+      'iam.v1.ListAuditResponse.damaged',
+    ],
+    reason:
+      'These report damaged data, and the simulator damages no disk of a cluster with FlareDB or IAM.',
+  },
+]
+
+/** The workloads should reach these, but do not yet. Remove an entry when they do. */
+const GAPS: readonly Exception[] = [
+  {
+    goals: [
+      'etcdserverpb.Cluster/Member{Add,Remove,Update,Promote}{,:*}',
+      'etcdserverpb.Member{Add,Remove,Update,Promote}{Request,Response}.*',
+    ],
+    reason:
+      "A schedule's steps change the members through the membership actor, and not through etcd's API.",
+  },
+  {
+    goals: ['{etcdserverpb,v3lockpb,v3electionpb}.*/*:collect', 'plasma.v1.Import/Step:collect'],
+    reason:
+      'Only an automatic compaction sets a coverage mark. It is rare, because the clients usually compact first.',
+  },
+  {
+    goals: [
+      'etcdserverpb.Maintenance/{Status,Downgrade}:*',
+      'etcdserverpb.Maintenance/Defragment:snapshot',
+      'etcdserverpb.Auth/{AuthDisable,AuthStatus,RoleList,RoleDelete}:snapshot',
+      'v3lockpb.Lock/Unlock:snapshot',
+      'v3electionpb.Election/{Proclaim,Leader,Resign}:snapshot',
+      'iam.v1.IamAudit/List{Audit,Chains}:snapshot',
+      'iam.v1.IamAuthz/{BatchAuthorize,WhoCan}:snapshot',
+      'iam.v1.IamCredentials/{PutIssuer,ListIssuers,DeleteIssuer}:snapshot',
+      'iam.v1.IamToken/WhoAmI:snapshot',
+      'flaredb.v1.KvRaw/RawGet:expire',
+    ],
+    reason: 'These calls are short, and no step aims calls at these events.',
+  },
+  {
+    goals: [
+      'flaredb.v1.Admin/CreateNamespace:{expire,split,merge,mode,recover}',
+      'flaredb.v1.Admin/{DropNamespace,UpdateNamespaceMode,Move}:{restore,recover}',
+    ],
+    reason:
+      'The workload has one administrator, who creates, changes, restores and recovers namespaces one after another.',
+  },
+]
+
+export const EXCEPTIONS: readonly Exception[] = [...IMPOSSIBLE, ...GAPS]

@@ -121,8 +121,12 @@ export async function inspect(caller: Caller): Promise<unknown> {
           'the page has the wrong regions',
       ),
     stores: (method) => ask(caller, method, () => db.admin.stores()),
-    setStore: (method) =>
-      ask(caller, method, () => db.admin.setStore(host.nameOf(random.pick(host.endpoints)), 'up')),
+    setStore: async (method) => {
+      const store = host.nameOf(random.pick(host.endpoints))
+      // To set a lost store up is to announce its return, for which changes of mode then wait.
+      if (caller.shared.knowledge.lostStores.has(store)) return
+      await ask(caller, method, () => db.admin.setStore(store, 'up'))
+    },
     explain: (method) => ask(caller, method, () => db.admin.explain(region)),
     recover: (method) => ask(caller, method, () => db.admin.recover()),
     digest: (method) =>

@@ -60,6 +60,8 @@ const MAX_TIMESTAMPS = 2000
 
 /** What the callers of a workload have learnt from each other's calls. It guides their choices, and no checker uses it. */
 export class Knowledge {
+  /** The stores that the administrator has given up for good. */
+  readonly lostStores = new Set<string>()
   readonly style: Style
   readonly keys: KeySpace
   readonly namespaces: Namespaces

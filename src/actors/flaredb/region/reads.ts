@@ -140,7 +140,11 @@ export class Reads {
     this.scanCache.clear()
     this.#replica.raftPeer.abortReads()
     for (const request of this.#refreshing.clear()) this.#fail(request)
-    if (this.#replica.intact) return
+    if (!this.#replica.intact) this.abortScans()
+  }
+
+  /** Fails the reads that are scanning. Call this before the rows that they read are deleted. */
+  abortScans(): void {
     for (const { request } of this.#scans.keys()) this.#fail(request)
     this.#scans.clear()
   }
