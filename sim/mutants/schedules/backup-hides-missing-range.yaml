@@ -1,7 +1,7 @@
 # The nodes on the small side of a partition have no replica of the region.
 schedule: 1
 name: backup-hides-missing-range
-seed: 5
+seed: 8
 cluster: { nodes: 5, flare: {} }
 workload: { clients: 1, keys: 6, duration: 12s, think-time: 200ms, mix: [transfer], background: [backups] }
 timeline:

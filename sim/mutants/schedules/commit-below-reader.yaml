@@ -1,7 +1,7 @@
 # Commits are late, so readers meet their locks and push them.
 schedule: 1
 name: commit-below-reader
-seed: 1
+seed: 2
 cluster: { nodes: 1, flare: { split-size: 2KiB } }
 workload:
   clients: 10

@@ -2,7 +2,7 @@
 # follower is cut off, and its requests for votes arrive by then.
 schedule: 1
 name: a follower is asked to vote during a lease
-seed: 10
+seed: 28
 cluster: { flare: { split-size: 4KiB } }
 workload: { clients: 2, duration: 4500ms, think-time: 200ms, mix: [put] }
 timeline:

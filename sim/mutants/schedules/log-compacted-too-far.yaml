@@ -1,6 +1,6 @@
 schedule: 1
 name: log-compacted-too-far
-seed: 9
+seed: 10
 cluster: { compact-entries: 60, keep-entries: 30 }
 workload: { clients: 12, keys: 24, duration: 5s, think-time: 200ms, value-size: 200B }
 timeline:

@@ -2,7 +2,7 @@
 # successor commits them. A router on the old leader's node must not send them again.
 schedule: 1
 name: lost-leadership-reported-as-rejection
-seed: 5
+seed: 6
 cluster: { flare: { split-size: 64KiB } }
 workload: { clients: 24, keys: 36, duration: 7s, think-time: 200ms, mix: [put, put, put, reconnect] }
 timeline:

@@ -3,7 +3,7 @@
 # network lets it learn of its removal before anti-entropy has copied them.
 schedule: 1
 name: a removed replica has the only copy of some rows
-seed: 1
+seed: 10
 cluster: { joining-nodes: 1, flare: { split-size: 64KiB, store-down-time: 3s, keep-tombstones: 60m } }
 workload: { clients: 3, keys: 2, think-time: 100ms, mix: [eventual-write, eventual-write, eventual-read], duration: 8s, background: [eventual] }
 timeline:

@@ -1,7 +1,7 @@
 # Many commits are late, so a scan meets several locks, some of them of half-committed transactions.
 schedule: 1
 name: scan-passes-first-lock
-seed: 2
+seed: 4
 cluster: { nodes: 1, flare: { split-size: 16KiB } }
 workload:
   {
