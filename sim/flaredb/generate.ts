@@ -23,6 +23,7 @@ import {
 import type { SimMark } from '../engine/marks.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { withClocks } from './generate-clocks.ts'
+import { asSprint } from './generate-sprint.ts'
 import { undisturbed } from './undisturbed.ts'
 
 const SECOND = 1_000_000
@@ -66,8 +67,14 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
     generateBackground(randomness, profile),
   )
   const hasHotKey = randomness.stream('hot-key', '').below(4) === 0
-  const isUndisturbed = profile.isCalm && randomness.stream('undisturbed', '').below(3) === 0
-  const flare = generateLimits(randomness.stream('limits', ''), workload, hasHotKey)
+  const isSprint = profile.isCalm && randomness.stream('sprint', '').below(3) === 0
+  const isUndisturbed =
+    profile.isCalm && randomness.stream('undisturbed', '').below(isSprint ? 2 : 3) === 0
+  const pageRows = randomness.stream('page-rows', '').pick([2, 5, undefined, undefined])
+  const flare = {
+    ...generateLimits(randomness.stream('limits', ''), workload, hasHotKey),
+    ...(pageRows && { pageRows }),
+  }
   const {
     cluster,
     steps: changes,
@@ -81,19 +88,19 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
       step,
       { ...step, fault: RACES },
     ]),
-    ...(isUndisturbed ? generateTransfers(randomness.stream('fault', 'transfers')) : []),
     ...(hasHotKey ? generateHotKey(randomness.stream('fault', 'hot-key')) : []),
   ]
   const timeline = [
     ...generateCallFaults(randomness, FAULTS_START_US + 2 * FAULT_WINDOW_US),
     ...postpone(steps, FAULTS_START_US),
   ]
-  const schedule = withClocks({
+  const ordinary = withClocks({
     ...base,
     cluster,
     workload: { ...workload, ...(reservations && { reservations }) },
     timeline: timeline.sort((a, b) => a.atUs - b.atUs),
   })
+  const schedule = isSprint ? asSprint(ordinary, FAULTS_START_US) : ordinary
   return isUndisturbed ? undisturbed(schedule) : schedule
 }
 
@@ -268,24 +275,6 @@ function generateHotKey(random: RandomStream): Step[] {
     fault,
   })
   return [...bursts, ...interruptions.map(interrupt)]
-}
-
-/**
- * Moves leaders in quick succession, each time during a stream of writes. A transfer takes a millisecond, so chance alone rarely does
- * that. It happens early, while there are so few regions that many of the writes go to the one that is transferred.
- */
-function generateTransfers(random: RandomStream): Step[] {
-  const startUs = random.below(SECOND / 2)
-  return Array.from({ length: 6 }, (_, i) => startUs + (i * SECOND) / 20).flatMap(
-    (atUs): Step[] => [
-      {
-        atUs,
-        forUs: 10_000,
-        fault: { kind: 'probe', node: 'all', calls: 'puts', intervalUs: 400 },
-      },
-      { atUs, forUs: 0, fault: { kind: 'region', action: 'transfer', tries: 1 } },
-    ],
-  )
 }
 
 /**

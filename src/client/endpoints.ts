@@ -131,6 +131,7 @@ export class Endpoints {
   #current = 0
   #isClosed = false
 
+  /** @internal */
   constructor(
     options: EndpointsOptions,
     { clock, openChannel }: ClientEnvironment = SYSTEM_ENVIRONMENT,

@@ -32,6 +32,8 @@ it('several seeds pass, each with a fault during a call', async () => {
     const schedule = scheduleForSeed('chainfire', seed)
     const report = await runSchedule(schedule)
     assert.equal(report.verdict, 'pass', formatFailure(report))
+    // An import excludes all other clients, and `import.slow.test.ts` checks that faults interrupt it.
+    if (schedule.workload.import) continue
     assert.ok(isEffective(report), formatSummary(report))
     assert.ok(report.counts.operations >= schedule.workload.operations, formatSummary(report))
     assert.ok(report.counts.concurrentPairs > 0, formatSummary(report))

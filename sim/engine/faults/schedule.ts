@@ -125,6 +125,8 @@ export interface FlareSpec {
   readonly uncommittedBytes?: number
   /** How often the safe point of garbage collection advances. Default: once a minute, as on real nodes. */
   readonly collectEveryMs?: number | undefined
+  /** The most rows that one read of a disk returns. With few, a scan takes many reads, between which the rows can change. Default: 16. */
+  readonly pageRows?: number | undefined
   /** How many clients' sessions a region remembers. Default: 1024, as on real nodes. */
   readonly sessions?: number | undefined
   /** Whether small adjacent regions merge automatically. */
@@ -439,7 +441,7 @@ export type Fault =
   | {
       readonly kind: 'probe'
       readonly node: Target
-      readonly calls: 'reads' | 'races' | 'puts' | 'hot-key' | 'flurry'
+      readonly calls: 'reads' | 'races' | 'hot-key' | 'flurry'
       readonly intervalUs: number
     }
   /** Pauses the workload, so that groups become quiescent. */

@@ -86,6 +86,11 @@ const flare = mapping<FlareSpec>({
     milliseconds(100, YEAR_MS),
     'How often the safe point of garbage collection advances. Default: 1m',
   ),
+  pageRows: optional(
+    'page-rows',
+    integer(1, 16),
+    'The most rows that one read of a disk returns. Default: 16',
+  ),
   sessions: optional(
     'sessions',
     integer(1, 1024),

@@ -507,7 +507,10 @@ export class World {
       local: cluster.messages,
       limits: config
         ? {}
-        : { ...SHARD_SLICES, lazyMs: LAZY_MS[this.#schedule.seed % LAZY_MS.length] as number },
+        : {
+            page: { ...SHARD_SLICES.page, rows: cluster.flare?.pageRows ?? SHARD_SLICES.page.rows },
+            lazyMs: LAZY_MS[this.#schedule.seed % LAZY_MS.length] as number,
+          },
     }
   }
 

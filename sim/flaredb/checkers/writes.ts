@@ -213,7 +213,11 @@ function* checkConditions(
         key,
       )
     const unseen = ledger.entryAt(namespace, key, version - 1n)
-    if (startTs !== undefined && unseen !== undefined && unseen.at > startTs)
+    // A transaction that has locked its keys commits in its other namespaces, even if one of them is dropped meanwhile.
+    const isDrop = ledger
+      .resetsOf(namespace)
+      .some(({ cause, at }) => cause === 'drop' && at === unseen?.at)
+    if (startTs !== undefined && unseen !== undefined && unseen.at > startTs && !isDrop)
       yield finding(
         'isolation',
         call,

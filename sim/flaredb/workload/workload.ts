@@ -42,7 +42,7 @@ export interface WorkloadOptions {
 const SECOND = 1_000_000
 const IDLE_POLL_US = 150_000
 const SUBSCRIBERS = 2
-const PROBE_OPERATIONS = { puts: 'put', races: 'race', 'hot-key': 'burst' } as const
+const PROBE_OPERATIONS = { races: 'race', 'hot-key': 'burst' } as const
 /** In some seeds, callers make this many calls without a pause, all at the same time. They then rest for that much longer. */
 const BURST_LENGTHS = [1, 1, 4, 16]
 const FLURRY_LANES = 6

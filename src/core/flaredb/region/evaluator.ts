@@ -55,7 +55,7 @@ import { lockInfo } from './lock-table.ts'
 import type { RegionReplica } from './replica.ts'
 import { RESERVED_NAMESPACE } from './reserved-namespace.ts'
 import type { VersionRow, VersionSpan } from './rows.ts'
-import { composeTs, earlierTs, laterTs, MAX_TS, NO_TS, nextTs } from './timestamps.ts'
+import { earlierTs, laterTs, MAX_TS, NO_TS, nextTs } from './timestamps.ts'
 import type {
   ChangesRequest,
   CommandResult,
@@ -469,7 +469,7 @@ export class Evaluator {
         const abovePipeline = nextTs(this.#latches.pipelineTs(keyTexts))
         return this.#clock.chooseCommitTs(task.ts, keyTexts, laterTs(atLeast, abovePipeline))
       },
-      observeTime: (timeMs) => this.#clock.observeRead(composeTs(timeMs, 0)),
+      observeRead: (ts) => this.#clock.observeRead(ts),
       mustYield: (text) => this.#waits.mustYield(text, task.priority),
     }
   }

@@ -142,6 +142,24 @@ describe('Prewrite', () => {
     assert.deepEqual(values(fixture), ['a='])
   })
 
+  it('commits a delayed delete above an insert or a compare-and-set that has failed on the key', () => {
+    const insert = { key: bytesOf('a'), action: 'insert', value: EMPTY } as const
+    const attempts = [
+      (ts: Timestamp) => prewrite(ts, 'a', [insert]),
+      () => write([put('a', '2', { expect: timestamp(0n) })]),
+    ]
+    for (const attempt of attempts) {
+      const fixture = new RegionFixture()
+      fixture.result(write([put('a', '1')]))
+      const [deleteTs, seenTs] = [fixture.oracle.next(), fixture.oracle.next()]
+      assert.match(fixture.result(attempt(seenTs)).op, /conflict|mismatch/)
+      fixture.submit(write([{ ...put('a', ''), action: 'delete' }]), deleteTs)
+      fixture.settle()
+      assert.deepEqual(values(fixture, seenTs), ['a=1'])
+      assert.deepEqual(values(fixture, fixture.oracle.next()), [])
+    }
+  })
+
   it('commits in one phase if one region has all the keys', () => {
     const fixture = new RegionFixture()
     const startTs = fixture.oracle.next()

@@ -31,10 +31,10 @@ export interface EvalContext {
    */
   chooseCommitTs(keyTexts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined
   /**
-   * Call this if the command's answer depends on keys having expired by `timeMs`. All later reads and commits are then at
-   * or after that time, so none of them finds such a key alive.
+   * Call this if the command's answer reveals the state of a key at `ts`, as a failed condition does. Later reads are then at or above
+   * `ts`, and later commits above it, so none of them contradicts the answer.
    */
-  observeTime(timeMs: number): void
+  observeRead(ts: Timestamp): void
   /** Whether a reservation or a waiter comes before this command on an unlocked key. */
   mustYield(keyText: KeyText): boolean
 }

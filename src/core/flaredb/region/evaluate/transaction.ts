@@ -105,12 +105,14 @@ function checkNotExists(
   { key, action }: Mutation,
   text: KeyText,
   startTs: Timestamp,
-  { loader }: EvalContext,
+  context: EvalContext,
 ): CommandResult | undefined {
   if (action !== 'insert') return undefined
-  const live = loader.live(key, text)
+  const live = context.loader.live(key, text)
   if (live === undefined || live.version === NO_TS) return undefined
   if (live.expiryMs > 0 && live.expiryMs <= physicalMs(startTs)) return undefined
+  // A delete that is waiting with an older timestamp would otherwise commit below `startTs`.
+  context.observeRead(startTs)
   return { op: 'conflict', key, reason: 'exists', version: live.version }
 }
 

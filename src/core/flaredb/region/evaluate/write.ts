@@ -7,7 +7,7 @@ import type { Bytes, KeyText } from '../../../../base/bytes.ts'
 import { MAX_LOCKS_PER_REPLY } from '../limits.ts'
 import { lockInfo } from '../lock-table.ts'
 import { newVersion, type RegionWrite } from '../rows.ts'
-import { expiryOf, NO_TS, physicalMs } from '../timestamps.ts'
+import { composeTs, expiryOf, NO_TS, physicalMs } from '../timestamps.ts'
 import type {
   CommandResult,
   IdempotencyKey,
@@ -35,7 +35,10 @@ export function evaluateWrite(
   if (commitTs === undefined) return NEEDS_TIMESTAMP
   const unexpected = checkExpectations(ops, keyTexts, physicalMs(commitTs), context)
   if (context.loader.needsRead) return NEEDS_READ
-  if (unexpected !== undefined) return reply({ op: 'mismatch', versions: unexpected })
+  if (unexpected !== undefined) {
+    context.observeRead(context.ts)
+    return reply({ op: 'mismatch', versions: unexpected })
+  }
   return {
     type: 'propose',
     writes: ops.map((op) => writeRow(op, commitTs)),
@@ -109,7 +112,7 @@ function currentVersion(
   const live = context.loader.live(key, text)
   if (live === undefined) return NO_TS
   if (live.expiryMs === 0 || live.expiryMs > commitMs) return live.version
-  context.observeTime(live.expiryMs)
+  context.observeRead(composeTs(live.expiryMs, 0))
   return NO_TS
 }
 
