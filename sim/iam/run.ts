@@ -15,6 +15,7 @@ import { endpointOf, type ServerSettings } from '../serving/server.ts'
 import { checkIamHistory } from './checkers/check.ts'
 import type { Bounds } from './checkers/policy-history.ts'
 import { nameOf } from './checkers/policy-model.ts'
+import { countUnknown, unaryCallsOf } from './served-calls.ts'
 import { checkStoredAudit, unsettledChains } from './stored-audit.ts'
 import { installDeterministicCrypto } from './web-crypto.ts'
 import { commitsOf } from './witness.ts'
@@ -53,6 +54,7 @@ export class IamSuite implements Suite {
       hasFlare: cluster.flare !== undefined,
       epochMs: EPOCH_MS,
       addresses: ADDRESSES,
+      issuerUrl: 'https://login.example.com',
       takeOperation: () => sim.takeOperation(),
       isIdle: () => sim.isIdle,
     })
@@ -115,27 +117,13 @@ export class IamSuite implements Suite {
 
   summary(): HistorySummary {
     const { attempts, changes, queries } = this.#workload.history
-    const calls = attempts
-      .filter(({ isStream }) => !isStream)
-      .map(({ client, node = '', method, invokeUs, returnUs, sent, failure }) => ({
-        ...{
-          client,
-          node,
-          type: method,
-          invokeUs,
-          request: sent[0]?.body,
-          outcome: failure?.text ?? 'ok',
-        },
-        returnUs: Number.isFinite(returnUs) ? returnUs : undefined,
-        write: /\/(Put|Change)$/.test(method),
-        ok: Number.isFinite(returnUs) && (failure?.outcome ?? 'refused') === 'refused',
-      }))
+    const calls = unaryCallsOf(attempts)
     const failedWith = (code: string): number =>
       attempts.filter(({ failure }) => failure?.code === code).length
     return {
       calls,
       served: calls,
-      indeterminate: changes.filter(({ reason, result }) => reason && result === 'unknown').length,
+      indeterminate: countUnknown(changes),
       totals: {
         'policy changes': changes.filter(({ result }) => result === 'applied').length,
         queries: queries.length,

@@ -2,6 +2,7 @@
 
 import { UsageError } from '../commands/arguments.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
+import { iamSuite } from '../iam/real-suite.ts'
 import { configuredSuite } from './configured-suite.ts'
 import type { RealOutput, RealReport } from './report.ts'
 import { runReal } from './run.ts'
@@ -10,8 +11,8 @@ import { storeSuite } from './store-suite.ts'
 export function runBuiltIn(schedule: Schedule, output: RealOutput): Promise<RealReport> {
   if (schedule.workload.actors)
     throw new UsageError(
-      `${schedule.name}: --real runs only the workloads of Chainfire and FlareDB`,
+      `${schedule.name}: --real runs only the workloads of Chainfire, FlareDB and IAM`,
     )
-  const suite = schedule.cluster.configured ? configuredSuite(schedule) : storeSuite(schedule)
-  return runReal(schedule, suite, output)
+  if (schedule.cluster.configured) return runReal(schedule, configuredSuite(schedule), output)
+  return runReal(schedule, schedule.cluster.iam ? iamSuite(schedule) : storeSuite(schedule), output)
 }

@@ -1,6 +1,12 @@
 /** What real processes cannot do, or do differently from the simulator. */
 
-import type { Fault, FlareBackground, Schedule, Step } from '../engine/faults/schedule.ts'
+import type {
+  ClusterSpec,
+  Fault,
+  FlareBackground,
+  Schedule,
+  Step,
+} from '../engine/faults/schedule.ts'
 import { describeStep } from '../engine/faults/step-results.ts'
 
 /** The limits of the config keys. */
@@ -34,8 +40,23 @@ const UNSUPPORTED = {
 }
 export type UnsupportedKind = keyof typeof UNSUPPORTED
 
+/** These steps call a node's client port. */
+const NEED_OPERATOR: readonly Fault['kind'][] = [
+  'region',
+  'store',
+  'join',
+  'promote',
+  'remove',
+  'replace',
+]
+
 /** Undefined if the step can be applied. */
-export function whyUnsupported({ on, fault }: Step): string | undefined {
+export function whyUnsupported(
+  { on, fault }: Step,
+  { iam }: Pick<ClusterSpec, 'iam'>,
+): string | undefined {
+  if (iam && NEED_OPERATOR.includes(fault.kind))
+    return 'the operator of a real run has no credential'
   if (on) return `real nodes do not report coverage marks such as ${on.mark}`
   const reasons: Partial<Record<Fault['kind'], string>> = UNSUPPORTED
   return reasons[fault.kind]
@@ -93,14 +114,13 @@ export function differencesOf(schedule: Schedule): Differences {
       reasonsOf(step).map((reason) => reason && `${describeStep(step)}: ${reason}`),
     )
   const skipped = [
-    ...ofSteps((step) => [whyUnsupported(step)]),
+    ...ofSteps((step) => [whyUnsupported(step, cluster)]),
     Object.keys(clocks).length > 0 && `clocks: ${UNSUPPORTED.clock}`,
     network.length > 0 && 'network: all nodes are on this machine',
     workload.runtime && 'invariants and sometimes: real nodes cannot be inspected at one instant',
     isBuiltIn &&
       cluster.fidelity === 'adversarial' &&
       'cluster.fidelity: real links keep their frames in order',
-    cluster.iam && 'cluster.iam: the nodes run with access: open',
     isBuiltIn && workload.watchers > 0 && !isChecked && 'workload.watchers: no client watches',
     workload.largeKeys && !flare && 'workload.large-keys: no client makes large requests',
     workload.tickets && 'workload.tickets: no client creates or redeems tickets',
@@ -118,7 +138,7 @@ export function differencesOf(schedule: Schedule): Differences {
     expect.marks.length > 0 && 'expect.marks: real nodes do not report coverage marks',
   ]
   const approximated = [
-    ...ofSteps((step) => (whyUnsupported(step) ? [] : approximationsOf(step))),
+    ...ofSteps((step) => (whyUnsupported(step, cluster) ? [] : approximationsOf(step))),
     timeline.some(({ fault }) => 'restartUs' in fault) &&
       'restart: a process also needs a second or more to start',
     isBuiltIn &&

@@ -36,8 +36,10 @@ export class Injector {
   readonly #randomness: Randomness
   #idleSteps = 0
 
-  constructor({ timeline, seed }: Schedule, deps: InjectorDeps) {
-    this.steps = timeline.filter((step) => !whyUnsupported(step)).sort((a, b) => a.atUs - b.atUs)
+  constructor({ timeline, seed, cluster }: Schedule, deps: InjectorDeps) {
+    this.steps = timeline
+      .filter((step) => !whyUnsupported(step, cluster))
+      .sort((a, b) => a.atUs - b.atUs)
     this.#deps = deps
     this.#randomness = new Randomness(seed)
   }

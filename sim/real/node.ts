@@ -36,8 +36,11 @@ export interface NodeProgram {
 }
 
 /** Runs `plasma node`, with the config overrides that `setsOf` returns. */
-export const plasmaProgram = (setsOf: (node: string) => readonly string[]): NodeProgram => ({
-  writeConfig: (cluster, node) => cluster.writeConfig(node, 'access: open\n'),
+export const plasmaProgram = (
+  setsOf: (node: string) => readonly string[],
+  access: 'open' | 'iam' = 'open',
+): NodeProgram => ({
+  writeConfig: (cluster, node) => cluster.writeConfig(node, `access: ${access}\n`),
   start: ({ name }, file, rejoin) =>
     startPlasma([...nodeArguments(file, setsOf(name)), ...(rejoin ? ['--rejoin'] : [])]),
 })
@@ -74,6 +77,8 @@ export class RealNode {
   files: Pick<LocalNode, 'file' | 'data'> | undefined
   /** Undefined unless it is a member. A node that is being removed may exit at any time. */
   role: string | undefined
+  /** The Unix time at which its latest process was started. */
+  startedMs = 0
   readonly #deps: NodeDeps
   /** A process forgets its faults, so they are injected again after a restart. */
   readonly #lasting = new Map<string, FaultRequest>()
@@ -111,6 +116,7 @@ export class RealNode {
     if (this.#running || !this.files) return this.#running?.started ?? Promise.resolve()
     const { cluster, program, onLog } = this.#deps
     const child = program.start(this.local, this.files.file, this.#wiped?.rejoin === true)
+    this.startedMs = Date.now()
     cluster.processes.set(this.local, child)
     const started = child.waitUntilReady().catch(() => {})
     const running: Running = { child, isReady: false, isPaused: false, started, requests: started }

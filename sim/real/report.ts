@@ -112,7 +112,7 @@ export function reportOf(schedule: Schedule, findings: Findings, observed: Obser
   ])
   const hasSteps =
     Object.keys(faults).length > 0 ||
-    timeline.some((step) => step.fault.kind === 'call' && !whyUnsupported(step))
+    timeline.some((step) => step.fault.kind === 'call' && !whyUnsupported(step, schedule.cluster))
   const doubts = [
     ...undecided.map((key) => `the search for an order of the calls on ${key} gave up`),
     ...(mayPassWithoutWrites || calls.some(({ ok, write }) => ok && write)

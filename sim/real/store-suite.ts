@@ -15,11 +15,8 @@ import type { Injector } from './injector.ts'
 import { plasmaProgram } from './node.ts'
 import { type Added, combine, findingsOf } from './report.ts'
 import { RealRequests } from './requests.ts'
-import { type RealClients, type RealSuite, SERVE_TIMEOUT_MS, type Stage } from './suite.ts'
+import { hasWork, type RealClients, type RealSuite, SERVE_TIMEOUT_MS, type Stage } from './suite.ts'
 import { connectFlare, Workload } from './workload.ts'
-
-/** After the last step, the workload has at most this long to use up its operations. */
-const MAX_TAIL_US = 60_000_000
 
 export interface Playing {
   readonly schedule: Schedule
@@ -91,7 +88,6 @@ function checkedLoadsOf(
 
 function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined): RealClients {
   const { cluster, clock, print } = stage
-  const { clients, operations, durationUs } = schedule.workload
   const history = new History(clock)
   const workload = new Workload(schedule, cluster, clock, history)
   const requests = new RealRequests()
@@ -108,10 +104,7 @@ function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined)
         ),
     }),
     calls,
-    hasWork: (lastStepUs) =>
-      durationUs === undefined
-        ? clients > 0 && calls() < operations && clock.nowUs < lastStepUs + MAX_TAIL_US
-        : clock.nowUs < durationUs,
+    hasWork: (lastStepUs) => hasWork(schedule, clock.nowUs, calls(), lastStepUs),
     async run(goesOn, injector) {
       const isIdle = () => injector.isIdle
       added = soak?.play({ schedule, cluster, clock, history, injector, goesOn, checkRecovery })

@@ -1,6 +1,7 @@
 /** What a kind of real run adds to the loop in `run.ts`: how its nodes start, and what its clients do. */
 
 import type { ScriptedClients } from '../clients/scripted.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RealCluster } from './cluster.ts'
 import type { Clock } from './history.ts'
 import type { Injector } from './injector.ts'
@@ -10,6 +11,21 @@ import type { Findings } from './report.ts'
 
 /** How long a run waits for the cluster to serve, both at the start and after the faults have ended. */
 export const SERVE_TIMEOUT_MS = 60_000
+
+/** After the last step, the workload has at most this long to use up its operations. */
+const MAX_TAIL_US = 60_000_000
+
+/** Whether the generated clients have operations or time left, after so many `calls`. */
+export function hasWork(
+  { workload }: Schedule,
+  nowUs: number,
+  calls: number,
+  lastStepUs: number,
+): boolean {
+  const { clients, operations, durationUs } = workload
+  if (durationUs !== undefined) return nowUs < durationUs
+  return clients > 0 && calls < operations && nowUs < lastStepUs + MAX_TAIL_US
+}
 
 export interface Stage {
   readonly cluster: RealCluster

@@ -1,6 +1,6 @@
 /** `plasma sim run --real`. Its checks of the history are tested in test/sim/real.test.ts. */
 
-// @covers sim/real/*.ts src/node/debug
+// @covers sim/real/*.ts sim/iam/real-*.ts src/node/debug
 
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -53,6 +53,18 @@ timeline:
   assert.match(report.approximated.join(), /s.yaml:12: crash: SIGKILL/)
   assert.ok(report.counts.completed >= 10)
   assert.deepEqual(globSync('plasma-real-*', { cwd: options.cwd }), [])
+})
+
+it("runs IAM's clients and checkers across the death of the leader", async (t) => {
+  const { args, options } = prepare(
+    t,
+    `cluster: { nodes: 3, shards: 0, iam: true }
+timeline: [{ at: 4s, crash: { node: leader, restart: 100ms } }, { at: 10s, for: 1s, pause: { node: n1 } }]
+`,
+  )
+  const { code, stdout, stderr } = await runProgram(process.execPath, args, options)
+  assert.equal(code, 0, stderr)
+  assert.deepEqual(JSON.parse(stdout).faults, { crash: 1, pause: 1 })
 })
 
 it('removes even a paused node and its files on Ctrl-C', { timeout: 100_000 }, async (t) => {

@@ -4,7 +4,7 @@ import { newKeyFile, publicKeyOf, signAssertion } from '../../../src/client/iam/
 import type { IssueTokenRequest } from '../../../src/client/iam/tokens.ts'
 import { nameOf } from '../checkers/policy-model.ts'
 import { outcomeOf } from './connection.ts'
-import { ISSUER, idToken } from './issuer.ts'
+import { idToken } from './issuer.ts'
 import { ACCOUNTS, FEDERATED, ROOT } from './names.ts'
 import { type Context, type Operations, oneIn } from './operation.ts'
 import { damaged, NO_SECRET, type Secret } from './wallet.ts'
@@ -80,10 +80,10 @@ async function assert(context: Context): Promise<unknown> {
 }
 
 async function logIn(context: Context): Promise<void> {
-  const { random, wallet, history, nowMs } = context
+  const { random, wallet, history, nowMs, issuer } = context
   const subject = random.pick(FEDERATED)
   const name = subject.id.slice(subject.id.indexOf('#') + 1)
-  const valid = idToken(name, nowMs)
+  const valid = idToken(issuer, name, nowMs)
   history.proofs.set(valid, { subject })
   const mistake = random.pick([
     { aud: 'other' },
@@ -92,7 +92,7 @@ async function logIn(context: Context): Promise<void> {
     { iss: 'https://other' },
   ])
   const value = oneIn(random, 5)
-    ? random.pick([idToken(name, nowMs, mistake), damaged(valid, random)])
+    ? random.pick([idToken(issuer, name, nowMs, mistake), damaged(valid, random)])
     : valid
   const principal = nameOf(subject)
   const token = await issue(context, { $case: 'outsideToken', value }, principal)
@@ -144,11 +144,12 @@ async function revokeAll(context: Context): Promise<void> {
 }
 
 /** The issuer of the federated users keeps its settings, but is sometimes removed for a moment. */
-async function administerIssuers({ random, connect, secret, wallet }: Context): Promise<unknown> {
+async function administerIssuers(context: Context): Promise<unknown> {
+  const { random, connect, secret, wallet, issuer } = context
   const { tokens } = connect(oneIn(random, 2) ? secret : wallet.root)
   const rarely = (usual: string, wrong: string): string => (oneIn(random, 8) ? wrong : usual)
   const spare = {
-    ...ISSUER,
+    ...issuer,
     id: rarely('spare', 'Not valid'),
     issuer: rarely('https://spare.example.com', 'no URL'),
     audience: rarely('plasma', ''),
@@ -157,11 +158,11 @@ async function administerIssuers({ random, connect, secret, wallet }: Context): 
   }
   return random.pick<() => Promise<unknown>>([
     () => tokens.issuers(),
-    () => tokens.putIssuer(ISSUER),
+    () => tokens.putIssuer(issuer),
     () => tokens.putIssuer(spare),
     () => tokens.putIssuer(spare),
     () => tokens.deleteIssuer('spare'),
-    () => outcomeOf(tokens.deleteIssuer(ISSUER.id)).then(() => tokens.putIssuer(ISSUER)),
+    () => outcomeOf(tokens.deleteIssuer(issuer.id)).then(() => tokens.putIssuer(issuer)),
   ])()
 }
 

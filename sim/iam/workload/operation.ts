@@ -1,5 +1,6 @@
 /** What an operation of the IAM workload is, and what it can use. */
 
+import type { Issuer } from '../../../src/client/iam/tokens.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Connection } from './connection.ts'
 import type { IamHistory } from './history.ts'
@@ -11,6 +12,8 @@ export interface Context {
   readonly history: IamHistory
   readonly wallet: Wallet
   readonly policy: RandomPolicy
+  /** The external issuer of the federated users. */
+  readonly issuer: Issuer
   /** The true Unix time, rounded down to a second. */
   readonly nowMs: number
   /** The credential that was chosen for this operation. */

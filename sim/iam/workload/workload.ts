@@ -15,7 +15,7 @@ import { nameOf } from '../checkers/policy-model.ts'
 import { Connection, outcomeOf } from './connection.ts'
 import { createKey, exchange, refresh } from './credential-operations.ts'
 import { IamHistory } from './history.ts'
-import { ISSUER } from './issuer.ts'
+import { issuerAt } from './issuer.ts'
 import { generateMix } from './mix.ts'
 import { ACCOUNTS, AREAS, INITIAL_RECORDS, QUIET, ROOT, ROOT_BINDING } from './names.ts'
 import { type Context, type Operation, oneIn } from './operation.ts'
@@ -31,6 +31,8 @@ export interface IamWorkloadOptions
   readonly epochMs: number
   /** The IP addresses from which the host can call. */
   readonly addresses: readonly string[]
+  /** Where the nodes can fetch the documents of `issuer.ts`. */
+  readonly issuerUrl: string
   /** Returns false once the workload is over. */
   takeOperation(): boolean
   isIdle(): boolean
@@ -162,7 +164,7 @@ export class IamWorkload {
     for (const key of keys) wallet.add(key)
     await this.#untilDone(async (context) => {
       await outcomeOf(create(context, [ROOT_BINDING]))
-      await context.connect(wallet.root).tokens.putIssuer(ISSUER)
+      await context.connect(wallet.root).tokens.putIssuer(context.issuer)
       records.set('binding/root', 0)
     })
     wallet.add(bootstrap)
@@ -220,6 +222,7 @@ export class IamWorkload {
       operation({
         ...{ ...this.#shared, history: this.history, random, nowMs, secret, connect },
         policy: new RandomPolicy(random, nowMs),
+        issuer: issuerAt(this.#options.issuerUrl),
         unique: () => ++this.#counter,
       }),
     )
