@@ -44,7 +44,11 @@ export function generateChainfireSchedule(
   const base = generateWithOptions(seed, operations)
   // The largest values do not fit in the cache.
   const valueBytes = choose(seed, 'values', [0, 0, 0, 200, 3072])
-  if (!oneIn(seed, 'import', 16)) return { ...base, workload: { ...base.workload, valueBytes } }
+  const disaster = oneIn(seed, 'disaster', 4) && {
+    disaster: choose(seed, 'way-back', ['restore', 'forced-recovery'] as const),
+  }
+  if (!oneIn(seed, 'import', 16))
+    return { ...base, workload: { ...base.workload, valueBytes, ...disaster } }
   // An import needs an empty store, and no other client can write until it has ended.
   const { keys, thinkTimeUs } = base.workload
   const workload = { clients: 0, watchers: 0, keys, operations, thinkTimeUs, valueBytes: 0 }

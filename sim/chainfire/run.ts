@@ -19,8 +19,9 @@ import { authWitnessOf } from '../etcd-auth/witness.ts'
 import { TicketWorkload } from '../membership/tickets.ts'
 import { SimulatedHost } from '../serving/host.ts'
 import { endpointOf } from '../serving/server.ts'
-import { checkChainfire } from './checkers/chainfire.ts'
+import { checkChainfire, type Witness } from './checkers/chainfire.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
+import { Disaster } from './disaster.ts'
 import { chainfireHistories } from './histories.ts'
 import { SilentCorruption } from './silent-corruption.ts'
 import { Caller } from './workload/caller.ts'
@@ -38,6 +39,8 @@ const HARMLESS: readonly Fault['kind'][] = ['call', 'idle', 'pause-client', 'los
 /** The cluster has recovered this long after a step has ended. */
 const AFTERMATH_US = 10_000_000
 
+type Stored = Pick<Witness, 'timeline' | 'leases'>
+
 export class ChainfireSuite implements Suite {
   readonly workloadDeadlineUs = 120_000_000
   readonly #sim: Simulation
@@ -48,6 +51,7 @@ export class ChainfireSuite implements Suite {
   readonly #others: readonly TicketWorkload[]
   readonly #scripted: ScriptedClients
   readonly #scriptedRequests = new ScriptedRequests()
+  #storedBeforeDisaster: Stored | undefined
 
   constructor(sim: Simulation) {
     const { world, schedule } = sim
@@ -117,19 +121,21 @@ export class ChainfireSuite implements Suite {
     this.#world.microtasks.requestDrain()
     workload.close()
     if (workload.operator) yield new SilentCorruption(this.#world, workload.operator)
+    if (!this.#sim.schedule.workload.disaster) return
+    yield new Disaster(this.#sim, workload.context, () => {
+      this.#storedBeforeDisaster = this.#stored()
+    })
   }
 
   checkHistory(): Violation[] {
     // The run was aborted, so the disks may lack writes that the history contains.
     if (this.#world.hasViolation) return []
-    const { observer } = this.#world
     const { schedule } = this.#sim
     const { histories, context } = this.#workload
     const hasFullDisk = schedule.timeline.some(({ fault }) => fault.kind === 'full-disk')
     return [
       ...checkChainfire(histories, {
-        timeline: observer.timeline(histories.import?.endRevision),
-        leases: observer.leases(),
+        ...(this.#storedBeforeDisaster ?? this.#stored()),
         ...(histories.auth && { auth: authWitnessOf(this.#sim, histories.auth) }),
         limits: context.limits,
         keepRevisions: KEEP_REVISIONS,
@@ -157,6 +163,13 @@ export class ChainfireSuite implements Suite {
         'leases ended': observer.leases().filter(({ endedUs }) => endedUs !== undefined).length,
       },
     }
+  }
+
+  /** Returns what has become durable on the disks so far. */
+  #stored(): Stored {
+    const { observer } = this.#world
+    const timeline = observer.timeline(this.#workload.histories.import?.endRevision)
+    return { timeline, leases: structuredClone(observer.leases()) }
   }
 
   /** Makes a single attempt at the node. */

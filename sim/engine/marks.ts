@@ -55,6 +55,8 @@ export const ALL_MARKS = [
   ...EXPIRY_MARKS,
   ...WORKFLOWS_MARKS,
   'backup.finished',
+  'chainfire.recovered-by-force',
+  'chainfire.restored',
   'disk.alteration-detected',
   'disk.damage-detected',
   'expiry.near',

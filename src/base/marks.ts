@@ -75,6 +75,7 @@ export const MARKS = [
   'eventual.synced',
   'group.incarnation-rejected',
   'history.auto-compacted',
+  'history.rows-compacted',
   'kv.entry-paused',
   'kv.hashes-agreed',
   'kv.read-paused',

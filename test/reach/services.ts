@@ -42,10 +42,12 @@ export const SERVICES: readonly Service[] = [
       ...['v3lockpb.Lock', 'v3electionpb.Election', 'plasma.v1.Import'],
     ],
     events: {
-      collect: ['history.auto-compacted'],
+      collect: ['history.auto-compacted', 'history.rows-compacted'],
       expire: ['lease.expiry-sliced'],
       elect: ['raft.elected'],
       snapshot: ['raft.snapshot-installed'],
+      restore: ['chainfire.restored'],
+      recover: ['chainfire.recovered-by-force'],
     },
     seeds: { chainfire: 100, maintenance: 40 },
     code: {

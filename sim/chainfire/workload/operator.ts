@@ -1,6 +1,6 @@
 /**
  * An operator who uses the Maintenance API while the clients work: raises and disarms NOSPACE, compares hashes,
- * defragments, moves the leader, and frees space when the quota is reached.
+ * defragments, moves the leader, adds and removes a learner, and frees space when the quota is reached.
  */
 
 import { ClusterDefinition as Cluster } from '../../../src/rpc/proto/etcdserverpb/cluster.ts'
@@ -12,16 +12,18 @@ import {
 import type { AlarmChange, MaintenanceHistory } from '../checkers/maintenance.ts'
 import { Caller, outcomeOf } from './caller.ts'
 import { headerOf } from './history.ts'
+import { addAndRemoveLearner, removeLearners } from './members.ts'
 import { remove } from './requests.ts'
 
 const METHODS = Maintenance.methods
 
 export class Operator extends Caller {
   readonly history: MaintenanceHistory = { changes: [], listings: [], hashes: [], leaders: [] }
-  /** Whether the last listing that began after the faults had ended showed no alarm. */
+  /** Whether the last listing that began after the faults had ended showed no alarm, and none of its learners is left. */
   isClean = false
   #isEnded = false
   #lastMember = 0n
+  #learners = 0
 
   /** Once the faults have ended, it only clears alarms. */
   async run(): Promise<void> {
@@ -30,11 +32,13 @@ export class Operator extends Caller {
       () => this.#compareHashes(this.oneIn(3) ? 0 : this.#recentRevision()),
       () => this.#compact(this.#recentRevision()),
       () => this.#moveLeader(),
+      () => addAndRemoveLearner(this, ++this.#learners),
     ]
     while (!this.#isEnded) {
       await this.sleep(this.random.between(100_000, 800_000))
       if (!this.context.isStopped) await this.random.pick(actions)()
-      await this.#clearAlarms()
+      const hasNoLearners = this.#learners === 0 || (await removeLearners(this))
+      this.isClean = (await this.#clearAlarms()) && hasNoLearners
       this.close()
     }
   }
@@ -110,25 +114,25 @@ export class Operator extends Caller {
     if (targetID === 1n) this.expect('whether an unknown member can lead', false, moved.ok)
   }
 
-  /** For an alarm that the quota raised, it follows the documented procedure. */
-  async #clearAlarms(): Promise<void> {
+  /** For an alarm that the quota raised, it follows the documented procedure. Returns true if the faults have ended and there was no alarm. */
+  async #clearAlarms(): Promise<boolean> {
     const { isStopped } = this.context
     const invokeUs = this.nowUs
     const listed = await this.listAlarms()
-    if (!listed.ok) return
+    if (!listed.ok) return false
     const members = listed.value.alarms
       .filter(({ alarm }) => alarm === AlarmType.NOSPACE)
       .map(({ memberID }) => memberID)
     this.history.listings.push({ invokeUs, returnUs: this.nowUs, members })
-    this.isClean = isStopped && members.length === 0
     if (members.some((member) => member === 0n || member > this.#lastMember)) {
       // The keys of locks and of scripted clients start with a slash, which sorts before the digits.
       const deleted = headerOf(await this.write(remove('0', '\0')))
-      if (deleted === undefined) return
+      if (deleted === undefined) return false
       await this.write({ op: 'compact', revision: deleted.revision })
       await this.defragment()
     }
     for (const member of members) await this.#changeAlarm('deactivate', member)
+    return isStopped && members.length === 0
   }
 
   async #changeAlarm(action: AlarmChange['action'], member: bigint): Promise<void> {

@@ -121,7 +121,9 @@ export class ChainfireWorkload {
   /** Returns the conditions of liveness that do not hold yet. */
   unmet(): string[] {
     const unmet = [...this.#running].map((task) => task.unmet)
-    return this.operator?.isClean === false ? [...unmet, 'the alarms could not be cleared'] : unmet
+    return this.operator?.isClean === false
+      ? [...unmet, 'the alarms or the added learners could not be removed']
+      : unmet
   }
 
   /** Ends the clients that would otherwise go on for ever. */

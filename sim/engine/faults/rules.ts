@@ -174,6 +174,8 @@ function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Probl
     yield problem('runs only beside Chainfire; remove flare or backups', 'workload', 'backups')
   const hasClients =
     workload.clients + workload.watchers > 0 || workload.locks || workload.largeKeys
+  if (workload.disaster && (flare || workload.import || workload.maintenance))
+    yield problem('runs only on Chainfire, without import and maintenance', 'workload', 'disaster')
   if (workload.import && (flare || hasClients))
     yield problem('runs only on Chainfire, with clients: 0 and watchers: 0', 'workload', 'import')
   if (flare && workload.etcdAuth)

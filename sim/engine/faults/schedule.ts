@@ -222,6 +222,8 @@ export interface WorkloadSpec {
   readonly backups?: boolean
   /** If true, Chainfire imports a random history instead of serving clients. */
   readonly import?: boolean
+  /** If set, a Chainfire run ends with the loss of all nodes, and a new cluster that is made in this way. */
+  readonly disaster?: 'restore' | 'forced-recovery'
   /** Ends the workload early at this coverage mark. */
   readonly until?: MarkTrigger
   /** If set, FlareDB clients choose only among these operations, with equal probability. */

@@ -374,6 +374,11 @@ const workload = mapping<WorkloadSpec>({
     'Slowly reads backups of Chainfire from all nodes during the workload',
   ),
   import: optional('import', flag, 'Chainfire imports a random history instead of serving clients'),
+  disaster: optional(
+    'disaster',
+    choice(['restore', 'forced-recovery']),
+    'Ends a Chainfire run with the loss of all nodes, and makes a new cluster in this way',
+  ),
   etcdAuth: optional(
     'etcd-auth',
     flag,

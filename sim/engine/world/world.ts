@@ -485,7 +485,7 @@ export class World {
     const config = configOf(cluster, name)
     const options = {
       node: name,
-      initialMembers: this.initialMembers,
+      initialMembers: this.#isRestored ? [name] : this.initialMembers,
       groups: isStore ? [] : GROUPS,
       workers: setup.workers,
       userThreads: setup.userThreads,

@@ -163,6 +163,7 @@ export class Compactor {
   #rewrite(rows: readonly CompactableRow[], records: readonly (Bytes | undefined)[]): void {
     const { context, kv, keys, revisions, options } = this.#replica
     if (rows.length > 0) {
+      context.mark('history.rows-compacted')
       context.writeLazily(revisions.compact(rows, records, (version) => kv.hasVersion(version)))
       return
     }
