@@ -2,6 +2,7 @@
 
 import { promisify } from 'node:util'
 import { groupRange } from '../../src/actors/chainfire/state-keys.ts'
+import { memberIdOf } from '../../src/api/chainfire/membership.ts'
 import { must } from '../../src/base/assert.ts'
 import { survivorRoster } from '../../src/core/membership/new-cluster.ts'
 import type { BackupSummary } from '../../src/formats/backup/reader.ts'
@@ -47,6 +48,7 @@ export async function forceNewClusterOn(world: World, node: SimNode): Promise<Gr
     ...OPTIONS,
     reason: undefined,
     oldClusterId: old.clusterId,
+    oldMemberId: memberIdOf(old, name),
     roster,
     nowMs,
   })

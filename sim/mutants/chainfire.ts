@@ -396,12 +396,21 @@ export const CHAINFIRE = [
   mutant(
     'abandoned-call-withdraws',
     'a canceled call leaves the key to a later call with the same lease',
-    edit(QUEUES, '#withdraw({ key, header }: Entry)', '#withdraw({ key, createRevision }: Entry)'),
     edit(
       QUEUES,
-      'removalOf(key, header.revision)',
-      'ifCreatedAt({ key, createRevision }, removalOf(key, 0).success)',
+      '#withdraw({ key, header, version }: Entry)',
+      '#withdraw({ key, header, version, createRevision }: Entry)',
     ),
+    edit(
+      QUEUES,
+      'removalOf(key, revision))',
+      'ifCreatedAt({ key, createRevision }, removalOf(key, 0).success))',
+    ),
+  ),
+  mutant(
+    'late-call-withdraws-at-once',
+    'a waiting call keeps its place if a canceled call with the same lease arrives after it',
+    edit(QUEUES, 'version === 1 ?', 'version > 0 ?'),
   ),
   mutant(
     'imported-lease-expires',

@@ -312,6 +312,11 @@ export class Endpoints {
     if (outcome !== 'refused' && endpoint === this.current().endpoint) this.rotate()
   }
 
+  /** The time limit of a call that has none of its own. */
+  get timeoutMs(): number {
+    return this.#options.timeoutMs
+  }
+
   /** Calls the listener when the client is closed. Returns a function that removes the listener. */
   onClose(listener: () => void): () => void {
     this.#closeListeners.add(listener)
@@ -471,6 +476,8 @@ export class Endpoints {
   #shouldRetry(error: CallFailed, repeatable: boolean, deadline: number): boolean {
     if (this.#isClosed || this.clock.nowMs() + MIN_RETRY_BUDGET_MS >= deadline) return false
     if (error.outcome === 'not-done') return true
+    // A server waits for a lock only until the deadline of one attempt, which is shorter than that of a repeatable call.
+    if (error.isLocked) return repeatable
     return repeatable && (RETRYABLE_CODES.has(error.code) || error.isUndetermined)
   }
 

@@ -34,6 +34,11 @@ export class CallFailed extends Error {
     return reasonIn(this.message) === 'undetermined'
   }
 
+  /** Whether FlareDB gave up waiting for a transaction's lock. @internal */
+  get isLocked(): boolean {
+    return reasonIn(this.message) === 'locked'
+  }
+
   /** Returns this failure with an unknown outcome, because an earlier attempt got no response. */
   withUnknownOutcome(): CallFailed {
     const text = `${this.message}; an earlier attempt got no response and may have been applied`

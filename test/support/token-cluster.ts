@@ -55,6 +55,8 @@ export class TokenCluster {
   readonly disabled = new Set<string>()
   /** Granted permissions, such as `service-account/ci iam:token:act-for user/ada`. */
   readonly rights = new Set<string>()
+  /** These join `rights` when a node catches up. */
+  readonly unseenRights = new Set<string>()
   fetch: FetchJson = fetchJson
   issuer = ISSUER
   readonly events: TokenEvent[] = []
@@ -97,11 +99,14 @@ export class TokenNode extends TokenComponents {
 
   constructor(
     store: RecordStore,
-    { clock, policy, fetch, issuer, events, audit }: TokenCluster,
+    { clock, policy, fetch, issuer, events, audit, rights, unseenRights }: TokenCluster,
     secrets: readonly string[],
   ) {
     const cache = new TokenCache()
-    const catchUp = () => loadCache(cache, store)
+    const catchUp = async (): Promise<void> => {
+      await loadCache(cache, store)
+      for (const right of unseenRights) rights.add(right)
+    }
     const bootstrap = () => undefined
     const recordEvent: TokenAuditor = async (event) => {
       events.push(event)

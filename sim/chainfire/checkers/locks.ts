@@ -123,12 +123,14 @@ const lifeAt = (lives: readonly Life[], key: string, revision: number): Life | u
 function* wrongResult(attempt: Attempt, lives: readonly Life[], models: Models): Problems {
   const { key, lease, result, hasTwin, invokeUs, canceledUs, returnUs = 0, nextRevision } = attempt
   if (result === undefined) return
+  if (hasTwin && result.ok && lostPlace(lives) && models.isCalm(invokeUs, returnUs))
+    yield ['place', 'lost its place in the queue when its twin was canceled']
   if (result.ok) return yield* wrongWin(attempt, result.value, lives, models)
   const refusal = refusalOf(result)
   if (refusal !== undefined && refusal !== 'no-space' && !models.isExcused(refusal))
     yield ['keeps-waiting', `was refused: ${refusal}`]
-  // A twin may withdraw the key if it has written that key last.
-  const isOwn = !hasTwin || lives[0]?.values.at(-1) === key
+  // A twin may withdraw the key if a fault keeps the call from taking it back.
+  const isOwn = !hasTwin || lives[0]?.values.at(-1) === key || models.isCalm(invokeUs, returnUs)
   if (KEY_GONE.includes(result.error) && isOwn && returnUs < models.leases.aliveUntilUs(lease))
     yield ['keeps-waiting', 'was reported as gone, but its lease was alive']
   if (canceledUs === undefined || nextRevision === undefined) return
@@ -137,6 +139,10 @@ function* wrongResult(attempt: Attempt, lives: readonly Life[], models: Models):
   if (isWaiting && models.isCalm(invokeUs, canceledUs + 1_000_000))
     yield ['withdrawn', 'is still in the queue after its call was canceled']
 }
+
+/** Whether the key was deleted after both calls had written it, and then created again. */
+const lostPlace = (lives: readonly Life[]): boolean =>
+  lives.slice(0, -1).some(({ values }) => values.length > 1)
 
 function* wrongWin(
   attempt: Attempt,

@@ -97,7 +97,9 @@ export class LockWorkload {
   async #startTwin(caller: Caller, { name, lease }: Attempt): Promise<void> {
     const twin = new Caller(this.#context, `${caller.name}-twin`)
     void enter(twin, name, lease, 'twin').outcome
-    await caller.sleep(caller.random.longTailed(0, 4 * OVERLAP_US))
+    // After a short pause, the real call may overtake its twin.
+    const pauseUs = caller.random.pick([4 * OVERLAP_US, 1000])
+    await caller.sleep(caller.random.longTailed(0, pauseUs))
     this.#context.host.spawn(twin.name, async () => {
       await twin.sleep(twin.random.longTailed(0, 4 * OVERLAP_US))
       twin.close()

@@ -265,6 +265,7 @@ export const FLARE_OPERATION_NAMES = [
     'transfer',
     'append',
     'lock-keys',
+    'give-up',
     'commit-repeatedly',
     'burst',
     'race',

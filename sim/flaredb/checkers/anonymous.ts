@@ -12,6 +12,7 @@ import {
   isInRange,
   isUndetermined,
   laterOf,
+  msOf,
   type RangeDeleteCall,
 } from '../workload/history.ts'
 import { type Effect, type Write, writesByKey } from './effects.ts'
@@ -177,11 +178,25 @@ function* matchKey(context: Context, keyCase: KeyCase, counts: Counts): Generato
         [acknowledgedBefore(suspect.call), at - 1n],
         (row) => (row !== undefined) === exists,
       ) !== undefined
+    // It judges expiry by its own timestamp, so a value can count as expired although it was overwritten in time.
+    const mayLookExpired = ({ at }: Entry): boolean =>
+      ledger.earliest(
+        namespace,
+        key,
+        [acknowledgedBefore(suspect.call), at - 1n],
+        (row) => Boolean(row?.expiresMs) && (row?.expiresMs as number) <= msOf(at),
+      ) !== undefined
     const isOnlySuspect = (entry: Entry) =>
       !suspects.some((other) => other !== suspect && fits(other, entry))
     count.most += Number(own.some((entry) => wasEver(entry, true)))
     count.least += Number(
-      own.some((entry) => isOnlySuspect(entry) && replaced(entry) && !wasEver(entry, false)),
+      own.some(
+        (entry) =>
+          isOnlySuspect(entry) &&
+          replaced(entry) &&
+          !wasEver(entry, false) &&
+          !mayLookExpired(entry),
+      ),
     )
   }
 }

@@ -74,6 +74,8 @@ function isAllowed(
     (call.method === 'Txn.Commit' && (wasChanged('set-mode') || isTooOld(context, call, earlier)))
   if (reason === 'undetermined' && context.isUndisturbed && !mayBeForgotten)
     return mayBeInterrupted(context, call)
+  if (reason === 'locked' && ['put', 'batch', 'get'].includes(call.method))
+    return isAtDeadline(call)
   if (UNAVAILABLE.includes(reason)) return true
   if (call.type === 'other' && call.mustFail)
     return reason === call.mustFail || reason === 'namespace-mode' || reason === 'not-found'
@@ -108,18 +110,19 @@ function isAllowed(
 }
 
 /** Without faults, a write is undetermined only if its client has stopped waiting: at its deadline, or because it was closed. */
-function mayBeInterrupted(
-  { calls }: Context,
-  { client, invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall,
-): boolean {
+function mayBeInterrupted({ calls }: Context, call: FlareCall): boolean {
+  const { client, invokeUs, returnUs = Infinity } = call
   const isClosing = (other: FlareCall): boolean =>
     other.client === client &&
     other.method === 'close' &&
     invokeUs <= other.invokeUs &&
     other.invokeUs <= returnUs
-  // A server may keep half of the time for sending its response.
-  return returnUs - invokeUs >= timeoutMs * 400 || calls.some(isClosing)
+  return isAtDeadline(call) || calls.some(isClosing)
 }
+
+/** A server may keep half of the time for sending its response, and its timers count whole milliseconds. */
+const isAtDeadline = ({ invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall): boolean =>
+  returnUs - invokeUs + 1000 >= timeoutMs * 400
 
 /** Whether the oldest timestamp that the call needs may be below the safe point, or from before its namespace was created. */
 function isTooOld(context: Context, call: FlareCall, earlier: readonly NamespaceCall[]): boolean {

@@ -1,6 +1,6 @@
 /**
- * Checks that a put which its client has given up does not overwrite a later put of the same session. The later put's request says
- * that the client no longer waits for the earlier one, and the region must then refuse a copy of it that arrives late.
+ * Checks that a put which its client has given up does not overwrite a later put of the same session. The region must refuse a
+ * copy of the earlier put that arrives late.
  */
 
 import type { Violation } from '../../engine/report.ts'
@@ -23,10 +23,10 @@ export function* checkAbandonedPuts(
     puts,
     ({ session, namespace, key }) => `${session} ${namespace} ${key}`,
   ).values()) {
-    for (const { call, key, sequence, version } of ofKey.filter(
-      ({ status }) => status === 'unknown',
-    )) {
-      const later = ofKey.find((other) => other.answeredBelow > sequence && other.version < version)
+    for (const { call, key, version } of ofKey.filter(({ status }) => status === 'unknown')) {
+      const later = ofKey.find(
+        (other) => other.call.invokeUs >= (call.returnUs ?? Infinity) && other.version < version,
+      )
       if (later)
         yield finding(
           'once',

@@ -32,7 +32,7 @@ export interface CallerOptions {
 type Invocation<Call> = Omit<
   Call,
   'client' | 'node' | 'timeoutMs' | 'invokeUs' | 'returnUs' | 'outcome'
->
+> & { readonly timeoutMs?: number }
 export type CallOf<Type extends FlareCall['type']> = Extract<FlareCall, { type: Type }>
 type ResultOf<Call extends FlareCall> = Exclude<Call['outcome'], Failure | undefined>
 
@@ -138,9 +138,9 @@ export class Caller {
     const open = { node: host.nodeOf(this.name), returnUs: undefined, outcome: undefined }
     const fields = {
       client: this.name,
+      timeoutMs: this.#timeoutMs,
       ...invocation,
       invokeUs: host.nowUs,
-      timeoutMs: this.#timeoutMs,
       ...open,
     }
     const call = fields as unknown as CallOf<Type>

@@ -10,7 +10,16 @@ import { MAX_KEY_BYTES } from './keys.ts'
 import { checksum, get, getKeys, scan, someTimestamp, takeTimestamps } from './reads.ts'
 import { append, commitRepeatedly, lockKeys, transact, transfer } from './transactions.ts'
 import { catchUp } from './watches.ts'
-import { batch, burst, compareAndSet, deleteRange, put, remove, writeKey } from './writes.ts'
+import {
+  batch,
+  burst,
+  compareAndSet,
+  deleteRange,
+  giveUp,
+  put,
+  remove,
+  writeKey,
+} from './writes.ts'
 
 /** What an operation may use besides its caller. */
 export interface Surroundings {
@@ -54,6 +63,7 @@ const OPERATIONS: Readonly<Record<FlareOperation, readonly [weight: number, Oper
   append: [2, append],
   'lock-keys': [1, lockKeys],
   'commit-repeatedly': [2, (caller, { anyCaller }) => commitRepeatedly(caller, anyCaller())],
+  'give-up': [2, giveUp],
   burst: [1, writeBurst],
   race: [1, race],
   watch: [1, catchUp],

@@ -7,7 +7,11 @@ import { isInRange, type KeyRange, type Mutation, type Part } from './history.ts
 import { bytesOf, textOf } from './keys.ts'
 
 /** Writes one key, with the client's method for that kind of mutation. Resolves to the version of a successful put. */
-export async function writeKey(caller: Caller, mutation: Mutation): Promise<bigint | undefined> {
+export async function writeKey(
+  caller: Caller,
+  mutation: Mutation,
+  options: { readonly timeoutMs?: number } = {},
+): Promise<bigint | undefined> {
   const { namespace, action, ttlMs = 0, expect } = mutation
   const table = caller.db.namespace(namespace)
   const [key, value] = [bytesOf(mutation.key), bytesOf(mutation.value ?? '')]
@@ -15,12 +19,12 @@ export async function writeKey(caller: Caller, mutation: Mutation): Promise<bigi
   const send = (): Promise<unknown> => {
     if (action === 'put')
       return expect === undefined
-        ? table.put(key, value, { ttlMs })
+        ? table.put(key, value, { ttlMs, ...options })
         : table.cas(key, value, expect, { ttlMs })
     return expect === undefined ? table.delete(key) : table.casDelete(key, expect)
   }
   const result = await caller.call(
-    { type: 'write', method, mode: 'strong', mutations: [mutation] },
+    { type: 'write', method, mode: 'strong', mutations: [mutation], ...options },
     async () => {
       const sent = send()
       scribbleOn(key, value)
@@ -84,6 +88,15 @@ export const put = (caller: Caller, where = target(caller)) =>
     value: caller.choose.value(),
     ...caller.choose.ttl(),
   })
+
+/** Gives a put up while an earlier one is in flight, and writes the same key again. */
+export async function giveUp(caller: Caller): Promise<unknown> {
+  const where = target(caller)
+  const write = () => ({ ...where, action: 'put', value: caller.choose.uniqueText() }) as const
+  const earlier = put(caller)
+  await writeKey(caller, write(), { timeoutMs: caller.random.pick([1, 3, 20]) })
+  return Promise.all([earlier, writeKey(caller, write())])
+}
 
 export const remove = (caller: Caller) => writeKey(caller, { ...target(caller), action: 'delete' })
 

@@ -36,6 +36,9 @@ function creationProblem(
   if (!presented || !author || !(isAccepted || REFUSED_BY_RULES.test(attempt.failure?.text ?? '')))
     return undefined
   const interval = intervalOf(attempt)
+  // Its tokens would name a credential that is revoked.
+  if (isAccepted && wasDeleted(response.id, attempt.invokeUs, model))
+    return 'registers a deleted key pair'
   // The new key would outlast the revocation, so here no staleness is acceptable.
   if (isAccepted && !model.tokens.mayBeValid(presented, interval, 0))
     return 'lets a revoked credential create a key'
@@ -49,6 +52,14 @@ function creationProblem(
     ? undefined
     : `was wrongly ${isAccepted ? 'accepted' : 'refused'}`
 }
+
+const wasDeleted = (id: string, beforeUs: number, { history }: RunModel): boolean =>
+  history
+    .of<wire.DeleteCredentialRequest, unknown>('iam.v1.IamCredentials/DeleteCredential')
+    .some(
+      ({ request, response, attempt }) =>
+        request.id === id && response && attempt.returnUs < beforeUs,
+    )
 
 /** Undefined if the model cannot tell. */
 function mayCreate(

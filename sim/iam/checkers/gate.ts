@@ -56,8 +56,12 @@ function problemOf(answer: Answer, model: RunModel): string | undefined {
     all.every((need) => verdictFor(subject, need, moment) !== 'deny')
 
   if (outcome === 'denied') {
+    // An open stream whose account is disabled must end like one whose token is revoked, so that its client logs in again.
+    const wasOpen = attempt.isStream && attempt.received.length > 0 && attempt.sent.length === 1
+    const isDenied = (moment: Moment): boolean =>
+      mayFail(needs)(moment) && (!wasOpen || isUsable(subject.principal, moment.policy))
     const isJustified =
-      policies.some(answer, answer.isRecheck ? staleUs : 0, mayFail(needs)) ||
+      policies.some(answer, answer.isRecheck ? staleUs : 0, isDenied) ||
       policies.some(
         answer,
         staleUs,
@@ -112,7 +116,8 @@ export function checkRefusedWrites(model: RunModel): Violation[] {
   const seen = new Set(reads.flatMap(({ received }) => valuesIn(received)))
   return [...seen].flatMap((value) => {
     const [first, ...others] = model.writers.get(value) ?? []
-    return first && [first, ...others].every(isRefused)
+    // A campaign's value is in the queue while it waits, and it may lose its permission only then.
+    return first && !first.method.endsWith('/Campaign') && [first, ...others].every(isRefused)
       ? [model.violation('iam.gate', first, `was refused, but a client has read its ${value}`)]
       : []
   })

@@ -164,7 +164,10 @@ export class PolicyModel {
       !condition &&
       !expiresAt
     return this.accounts.filter(
-      (account) => this.isActive(account) && this.bindingsOf(account, 0).some(isPermanent),
+      (account) =>
+        nameOf(account) !== 'user/bootstrap' &&
+        this.isActive(account) &&
+        this.bindingsOf(account, 0).some(isPermanent),
     )
   }
 

@@ -27,15 +27,21 @@ export function onKeys(verbs: string, { key, rangeEnd = new Uint8Array() }: Keys
   const [id, end] = [keyText(key), keyText(rangeEnd)]
   // No key is empty, so a range that begins at the zero byte has all keys up to its end.
   const range = { id: id === '\0' ? '' : id, end: end === '\0' ? '' : end }
-  const resource = { kind: 'key', ...(end === '' ? { id } : range) }
+  const resource = keyResource(end === '' ? { id } : range)
   return verbs.split(' ').map((verb) => ({ action: `chainfire:kv:${verb}`, resource }))
+}
+
+/** A key of more than 4096 bytes stands for all keys that begin with the same 4096 bytes. */
+function keyResource(keys: { readonly id: string; readonly end?: string }): Need['resource'] {
+  const id = keys.id.slice(0, 4096)
+  return { kind: 'key', ...(id === keys.id ? keys : { id, end: keys.end ?? prefixEnd(id) }) }
 }
 
 const onQueue =
   (verbs: string) =>
   ({ name }: Named<Uint8Array>): Need[] => {
     const id = `${keyText(name)}/`
-    const resource = { kind: 'key', id, end: prefixEnd(id) }
+    const resource = keyResource({ id, end: prefixEnd(id) })
     return verbs.split(' ').map((verb) => ({ action: `chainfire:kv:${verb}`, resource }))
   }
 

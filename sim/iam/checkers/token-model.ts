@@ -163,7 +163,8 @@ export class TokenModel {
     return [...ends, ...(credential.origin.session?.reuses() ?? [])]
   }
 
-  #endsBy(attempt: Attempt, { principal, origin, token }: Credential): End[] {
+  #endsBy(attempt: Attempt, credential: Credential): End[] {
+    const { principal, origin } = credential
     const request = (attempt.sent[0]?.body ?? {}) as {
       token?: string
       id?: string
@@ -171,7 +172,10 @@ export class TokenModel {
     }
     switch (attempt.method) {
       case 'iam.v1.IamToken/RevokeToken':
-        return request.token === token || origin.session?.has(request.token) ? endBy(attempt) : []
+        return this.#secrets.get(request.token ?? '') === credential ||
+          origin.session?.has(request.token)
+          ? endBy(attempt)
+          : []
       case 'iam.v1.IamCredentials/DeleteCredential':
         return request.id === origin.keyId ? endBy(attempt) : []
       case 'iam.v1.IamCredentials/RevokeAll':

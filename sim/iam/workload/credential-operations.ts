@@ -121,10 +121,30 @@ async function revoke(context: Context): Promise<unknown> {
   const target = wallet.pickLive(random)
   const { text, id, principal } = target
   const { tokens } = connect(oneIn(random, 2) ? secret : wallet.root)
-  await (id === undefined ? tokens.revoke(text) : tokens.deleteCredential({ principal, id }))
+  // It is an easy mistake to revoke an API key as if it were a token.
+  await (id === undefined || oneIn(random, 6)
+    ? tokens.revoke(text)
+    : tokens.deleteCredential({ principal, id }))
   wallet.retire((each) => each === target)
   if (oneIn(random, 2)) return tokens.whoAmI({ token: text })
   return wallet.add(await createKey(context, target, principal))
+}
+
+/** Deletes a key pair, and registers the same one again. */
+async function registerAgain(context: Context): Promise<unknown> {
+  const { random, wallet, connect } = context
+  if (wallet.keyFiles.length === 0) return createCredential(context)
+  const file = random.pick(wallet.keyFiles)
+  const { principal, kid: id } = file
+  const { tokens } = connect(wallet.root)
+  await tokens.deleteCredential({ principal, id })
+  return tokens.createCredential({
+    principal,
+    label: '',
+    scope: '',
+    expiresMs: 0n,
+    publicKey: publicKeyOf(file),
+  })
 }
 
 async function logOut({ random, wallet, connect }: Context): Promise<void> {
@@ -175,6 +195,7 @@ export const CREDENTIAL_OPERATIONS: Operations = {
   logIn: [1, logIn],
   refresh: [4, refresh],
   revoke: [3, revoke],
+  registerAgain: [0.4, registerAgain],
   logOut: [0.4, logOut],
   revokeAll: [0.5, revokeAll],
   whoAmI: [

@@ -33,7 +33,7 @@ export const AREAS: readonly Area[] = [
   {
     project: 'red/web',
     patterns: ['key/a/*', 'namespace/web*'],
-    keys: ['a/', 'a/1', 'a/1x', 'a/2', 'a/\xff', 'a0'],
+    keys: ['a/', 'a/1', 'a/1x', 'a/2', 'a/\xff', 'a0', 'a/1'.padEnd(4097, 'long')],
     namespace: 'web',
   },
   {

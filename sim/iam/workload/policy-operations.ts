@@ -6,11 +6,11 @@ import { decisionOf } from '../../../src/client/iam/convert.ts'
 import { Simulation } from '../../../src/client/iam/simulation.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
 import { type PolicyRecord, RECORD_KINDS } from '../../../src/core/iam/policy/records.ts'
-import type { AuthorizationRequest } from '../../../src/core/iam/types.ts'
+import type { AuthorizationRequest, PrincipalRef } from '../../../src/core/iam/types.ts'
 import { policyRecordOf, wireRecord } from '../../../src/formats/iam/records.ts'
 import type * as wire from '../../../src/rpc/proto/iam/v1/iam.ts'
 import { type Connection, outcomeOf } from './connection.ts'
-import { INITIAL_RECORDS } from './names.ts'
+import { INITIAL_RECORDS, ROOT_BINDING } from './names.ts'
 import { type Context, type Operations, oneIn, some } from './operation.ts'
 import { wireQuestion } from './query-operations.ts'
 import type { Secret } from './wallet.ts'
@@ -218,6 +218,22 @@ function exceedLimits({ random, connect, wallet }: Context): Promise<unknown> {
   ])()
 }
 
+/** Moves the administrator's binding to somebody who may never be able to log in. */
+function abdicate(context: Context): Promise<void> {
+  const principal = context.random.pick<PrincipalRef>([
+    { kind: 'federated', id: 'misspelt#eve' },
+    { kind: 'user', id: 'bootstrap' },
+  ])
+  const record = {
+    of: 'binding',
+    record: { ...ROOT_BINDING.record, id: 'heir', principal },
+  } as PolicyRecord
+  return change(context, context.wallet.root, [
+    { type: 'create', record },
+    { type: 'delete', of: 'binding', id: 'root', revision: 0 },
+  ])
+}
+
 export const POLICY_OPERATIONS: Operations = {
   change: [
     8,
@@ -234,5 +250,6 @@ export const POLICY_OPERATIONS: Operations = {
   preview: [0.5, preview],
   get: [1, get],
   list: [1, list],
+  abdicate: [0.2, abdicate],
   exceedLimits: [0.3, exceedLimits],
 }

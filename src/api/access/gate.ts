@@ -96,6 +96,8 @@ export interface Caller {
   readonly credentialExpiresMs?: number
   /** For an access token that is not delegated: the ID of that key or session. */
   readonly credentialId?: string | undefined
+  /** True for an access token that names another principal as its actor. */
+  readonly isDelegated?: boolean
   readonly method: 'token' | 'api-key' | 'certificate' | 'bootstrap'
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { afterPrefix, MAX_ID_LENGTH } from '../../core/iam/pattern.ts'
 import type { ResourceRef, Scope } from '../../core/iam/types.ts'
 import { AuthDefinition } from '../../rpc/proto/etcdserverpb/auth.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
@@ -47,10 +48,17 @@ export const ALL_KEYS: Keys = { key: new Uint8Array(1), rangeEnd: new Uint8Array
 const textOf = (bytes: Bytes): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 
-/** In a range, a single zero byte means the first key, or no end. */
+/**
+ * In a range, a single zero byte means the first key, or no end. A key that is too long for an ID needs the permission on all keys
+ * that begin as it does.
+ */
 function resourceOf({ key, rangeEnd }: Keys): ResourceRef {
-  if (rangeEnd.length === 0) return { kind: 'key', id: textOf(key) }
-  const id = key.length === 1 && key[0] === 0 ? '' : textOf(key)
+  const start = textOf(key.subarray(0, MAX_ID_LENGTH))
+  if (rangeEnd.length === 0) {
+    const isWhole = key.length <= MAX_ID_LENGTH
+    return { kind: 'key', id: start, ...(!isWhole && { end: afterPrefix('key', start) ?? '' }) }
+  }
+  const id = start === '\0' ? '' : start
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0
   return { kind: 'key', id, end: isOpen ? '' : textOf(rangeEnd) }
 }

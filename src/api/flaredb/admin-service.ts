@@ -3,7 +3,11 @@
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
 import { nodeName } from '../../base/ids.ts'
 import { MAX_TIMESTAMPS_PER_REQUEST } from '../../core/flaredb/oracle/allocator.ts'
-import { DEFAULT_NAMESPACE } from '../../core/flaredb/placement/namespaces.ts'
+import {
+  DEFAULT_NAMESPACE,
+  isNamespaceName,
+  NAMESPACE_NAME_RULE,
+} from '../../core/flaredb/placement/namespaces.ts'
 import type { RegionAction } from '../../core/flaredb/placement/types.ts'
 import { type RegionId, regionId } from '../../core/flaredb/region/types.ts'
 import { type ServerClock, sleep } from '../../rpc/clock.ts'
@@ -90,8 +94,8 @@ export function adminService(
     },
 
     async createNamespace({ name, mode }, call) {
-      if (!NAME.test(name))
-        return invalid(`invalid namespace name ${JSON.stringify(name)}: ${NAME_RULE}`)
+      if (!isNamespaceName(name))
+        return invalid(`invalid namespace name ${JSON.stringify(name)}: ${NAMESPACE_NAME_RULE}`)
       const error = checkEnum('mode', mode, NamespaceMode)
       if (error) return error
       const result = await routerFor(flare, call).createNamespace(name, modeOf(mode))
@@ -251,9 +255,6 @@ async function awaitHeartbeats(
 type EmptyResponse = Readonly<Record<string, never>>
 
 const MAX_QUOTA = BigInt(Number.MAX_SAFE_INTEGER)
-
-const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
-const NAME_RULE = 'use 1 to 64 lower-case letters, digits, dots, dashes and underscores'
 
 const idOf = (id: bigint): RegionId => regionId(toNumber(id))
 

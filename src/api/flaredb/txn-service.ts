@@ -2,6 +2,7 @@
 
 import { EMPTY } from '../../base/bytes.ts'
 import type { Meter } from '../../base/ports.ts'
+import { MAX_LOCK_BYTES } from '../../core/flaredb/region/limits.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
@@ -44,7 +45,7 @@ export function txnService(flare: AsyncFlareRouter, meter: Meter): readonly Meth
         if (actionError) return actionError
       }
       const mutations = requested.map(mutationOf)
-      const error = checkMutations('mutations', mutations)
+      const error = checkMutations('mutations', mutations) ?? checkPrimary(mutations)
       if (error) return error
       const first = firstStart ? timestamp(firstStart) : undefined
       const result = await routerFor(flare, call).commitRetry(first, timestamp(start), mutations)
@@ -82,6 +83,16 @@ const mutationOf = ({ namespace, key, action, value }: Mutation): NamedMutation 
   const actionName = ACTIONS[action]
   const writes = actionName === 'put' || actionName === 'insert'
   return { namespace, key, action: actionName, value: writes ? value : EMPTY }
+}
+
+/** Every lock holds a copy of the first key. A transaction whose locks fill a region by themselves would wait for room for ever. */
+function checkPrimary(mutations: readonly NamedMutation[]): Status | undefined {
+  const bytes = mutations[0]?.key.length ?? 0
+  const maxBytes = Math.floor((0.75 * MAX_LOCK_BYTES) / mutations.length)
+  if (bytes <= maxBytes) return undefined
+  return invalid(
+    `the first key has ${bytes} bytes, and the limit for ${mutations.length} mutations is ${maxBytes}, because each lock stores that key; send a shorter key first`,
+  )
 }
 
 function checkReservation({ firstStart, keys }: ReleaseRequest): Status | undefined {

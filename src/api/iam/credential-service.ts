@@ -205,12 +205,13 @@ async function create(
 }
 
 function presentedBy(caller: Caller, credentials: Credentials): PresentedCredential {
-  const { principal, method, credentialId, credentialExpiresMs, expiresMs } = caller
+  const { principal, method, credentialId, credentialExpiresMs, expiresMs, isDelegated } = caller
   const isSession =
     credentialId !== undefined && !credentials.list(principal).some(([id]) => id === credentialId)
   return {
     untilMs: credentialExpiresMs ?? expiresMs,
     isRenewable: isSession || method === 'certificate',
+    isDelegated,
   }
 }
 

@@ -63,6 +63,8 @@ function warningsOf(assessment: Assessment, bumpRevision: number): string[] {
   return [
     assessment.isRemoved &&
       `A member reported that ${node} was removed. It has no later writes, and the cluster may still be running without it.`,
+    assessment.isCorrupt &&
+      `${node} has the CORRUPT alarm, so its Chainfire data may be wrong. Prefer another survivor or a backup. The new cluster refuses Chainfire's requests until you disarm the alarm.`,
     `Writes that did not reach ${node} are lost, even if they were acknowledged. That includes IAM changes, such as revocations.`,
     `Revisions rise by ${bumpRevision}, and all earlier ones are compacted.`,
     abandoned.length > 0 &&

@@ -92,6 +92,11 @@ export class Calls {
     return this.#endpoints.loginCheck()
   }
 
+  /** Returns the milliseconds that a call with these options may take. */
+  timeoutOf({ timeoutMs }: CallOptions): number {
+    return timeoutMs ?? this.#endpoints.timeoutMs
+  }
+
   /** @internal */
   get clock(): ClientClock {
     return this.#endpoints.clock

@@ -23,6 +23,8 @@ const KV = KvDefinition
 const CAS = KvCasDefinition
 /** A write is tried in this many sessions. Even a new one expires if a thousand others reach the region before it. */
 const MAX_SESSIONS_PER_WRITE = 4
+/** With less time left, a server could not wait for a lock any more. */
+const MIN_RESEND_MS = 500
 
 /** The options of a read from a strong namespace. */
 export interface ReadOptions extends CallOptions {
@@ -114,12 +116,12 @@ export class Namespace {
   /** Returns the key's new version. */
   async put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
     const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: BigInt(ttlMs) }
-    return (await this.#write(KV, KV.methods.put, row, row.key, options)).response.version
+    return (await this.#write(KV, KV.methods.put, row, [row.key], options)).response.version
   }
 
   async delete(key: Text, options: CallOptions = {}): Promise<void> {
     const row = { key: bytesOf(key) }
-    await this.#write(KV, KV.methods.delete, row, row.key, options)
+    await this.#write(KV, KV.methods.delete, row, [row.key], options)
   }
 
   /**
@@ -138,7 +140,7 @@ export class Namespace {
       expectedVersion: expect,
       ttlMs: BigInt(ttlMs),
     }
-    const result = await this.#write(CAS, CAS.methods.compareAndSwap, row, row.key, options)
+    const result = await this.#write(CAS, CAS.methods.compareAndSwap, row, [row.key], options)
     const { success, currentVersion, newVersion } = result.response
     if (!success) throw mismatchOf(currentVersion, result.maybeApplied)
     return newVersion
@@ -147,7 +149,7 @@ export class Namespace {
   /** Deletes the key if it has this version. Throws `VersionMismatch` otherwise. */
   async casDelete(key: Text, expect: bigint, options: CallOptions = {}): Promise<void> {
     const row = { key: bytesOf(key), expectedVersion: expect }
-    const result = await this.#write(CAS, CAS.methods.delete, row, row.key, options)
+    const result = await this.#write(CAS, CAS.methods.delete, row, [row.key], options)
     const { success, currentVersion } = result.response
     if (!success) throw mismatchOf(currentVersion, result.maybeApplied)
   }
@@ -230,21 +232,32 @@ export class Namespace {
     return key === undefined ? options : this.#calls.routed(this.name, key, options)
   }
 
-  /** Writes a batch. The parts that a region has refused because of the session are sent again, as a batch of their own. */
+  /** Writes a batch. Some refused parts are sent again, as a batch of their own: those whose session has expired, and those whose keys stayed locked for one attempt. */
   async #batch(
     ops: WriteOp[],
     options: CallOptions,
     sessionsLeft: number,
   ): Promise<readonly BatchPart[]> {
-    const result = await this.#write(KV, KV.methods.batch, { ops }, ops[0]?.key, options)
+    const deadlineMs = this.#calls.clock.nowMs() + this.#calls.timeoutOf(options)
+    const result = await this.#write(
+      KV,
+      KV.methods.batch,
+      { ops },
+      ops.map(({ key }) => key),
+      options,
+    )
     const parts = result.response.parts.map((part) => partOf(part, ops, result.maybeApplied))
-    const refused = parts.filter(({ error }) => isSessionExpired(error)).flatMap((part) => part.ops)
-    if (refused.length === 0 || sessionsLeft === 1) return parts
-    this.#sessions?.retire(result.session)
+    const leftMs = deadlineMs - this.#calls.clock.nowMs()
+    const isExpired = sessionsLeft > 1 && parts.some(({ error }) => isSessionExpired(error))
+    const isResent = ({ error }: BatchPart): boolean =>
+      isExpired ? isSessionExpired(error) : error?.reason === 'locked' && leftMs > MIN_RESEND_MS
+    const refused = parts.filter(isResent).flatMap((part) => part.ops)
+    if (refused.length === 0) return parts
+    if (isExpired) this.#sessions?.retire(result.session)
     const resent = await this.#batch(
       refused.map((index) => ops[index] as WriteOp),
-      options,
-      sessionsLeft - 1,
+      isExpired ? options : { ...options, timeoutMs: leftMs },
+      sessionsLeft - Number(isExpired),
     ).catch(
       // Other parts may have been written, so the error belongs to these operations and not to the whole batch.
       (error: unknown) => {
@@ -253,7 +266,7 @@ export class Namespace {
       },
     )
     return [
-      ...parts.filter(({ error }) => !isSessionExpired(error)),
+      ...parts.filter((part) => !isResent(part)),
       ...resent.map((part) => ({
         ...part,
         ops: part.ops.map((index) => refused[index] as number),
@@ -266,26 +279,34 @@ export class Namespace {
     { fullName }: { readonly fullName: string },
     method: UnaryMethod<Request, Response>,
     fields: Omit<Request, 'namespace' | 'session'>,
-    key: Bytes | undefined,
+    keys: readonly Bytes[],
     options: CallOptions,
     sessionsLeft = MAX_SESSIONS_PER_WRITE,
   ): Promise<SessionWriteResult<Response>> {
     options = deepCopy(options)
-    const send = async (session: Session | undefined): Promise<SessionWriteResult<Response>> => {
+    const send = async (
+      session?: Session,
+      giveUp = (): void => {},
+    ): Promise<SessionWriteResult<Response>> => {
       const request = { ...fields, namespace: this.name, session } as Request
-      const callOptions = this.#routed(key, { ...options, repeatable: session !== undefined })
+      const callOptions = this.#routed(keys[0], { ...options, repeatable: session !== undefined })
       try {
-        return {
-          ...(await this.#calls.writeTracked(fullName, method, request, callOptions)),
-          session,
-        }
+        const result = await this.#calls.writeTracked(fullName, method, request, callOptions)
+        if (hasUnknownPart(result)) giveUp()
+        return { ...result, session }
       } catch (error) {
+        if (error instanceof Undetermined) giveUp()
         if (!isSessionExpired(error) || sessionsLeft === 1) throw error
         this.#sessions?.retire(session)
-        return await this.#write({ fullName }, method, fields, key, options, sessionsLeft - 1)
+        return await this.#write({ fullName }, method, fields, keys, options, sessionsLeft - 1)
       }
     }
-    return this.#sessions === undefined ? send(undefined) : this.#sessions.withTag(send)
+    const target = {
+      namespace: this.name || 'default',
+      keys,
+      timeoutMs: this.#calls.timeoutOf(options),
+    }
+    return this.#sessions === undefined ? send() : this.#sessions.withTag(target, send)
   }
 }
 
@@ -296,6 +317,15 @@ type SessionWriteResult<Response> = WriteResult<Response> & {
 /** If an earlier attempt got no response, the error is `Undetermined` instead, and the write must not be sent again. */
 const isSessionExpired = (error: unknown): boolean =>
   error instanceof FlareError && error.reason === 'session-expired'
+
+/** Whether the result is that of a batch of which a part has failed, but may still be applied. */
+function hasUnknownPart({ response, maybeApplied }: WriteResult<unknown>): boolean {
+  const { parts = [] } = response as { readonly parts?: readonly BatchPartMessage[] }
+  return parts.some(
+    ({ outcome }) =>
+      outcome?.$case === 'failure' && (maybeApplied || outcome.value.reason === 'undetermined'),
+  )
+}
 
 /** Converts an operation, without its condition. */
 export function opOf(op: BatchOp): RawOp {

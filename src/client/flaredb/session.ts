@@ -6,16 +6,40 @@
  *
  * A region forgets its least recently used sessions, and then refuses their writes as `session-expired`, because each might be
  * a retry. The client knows better: if no attempt has gone unanswered, it sends the write again in a new session.
+ *
+ * A write that the client has given up may still be on its way. A region refuses it only after another write of the same session has
+ * said, in `answeredBelow`, that the client no longer waits for it. So a later write of the same keys uses that session, and first
+ * waits for the session's older writes, which keep `answeredBelow` low.
  */
 
+import { type Bytes, compareBytes } from '../../base/bytes.ts'
 import type { Session as SessionTag } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { ClientClock } from '../clock.ts'
+import { FlareError } from './errors.ts'
 
 /** Smaller than the number of responses that a region caches per session. */
 const WINDOW = 96
 const MAX_SESSIONS = 16
 /** Sessions are retired early, because regions evict the least recently used ones. */
 const MAX_AGE_MS = 60_000
+const MAX_GIVEN_UP = 256
+
+/** What `Sessions` needs to know about a write. */
+export interface WriteTarget {
+  readonly namespace: string
+  readonly keys: readonly Bytes[]
+  readonly timeoutMs: number
+}
+
+/** A write whose outcome is unknown. Its keys are among those from `first` to `last`, inclusive. */
+interface GivenUp {
+  readonly session: Session
+  readonly sequence: bigint
+  readonly namespace: string
+  readonly first: Bytes
+  readonly last: Bytes
+  readonly atMs: number
+}
 
 class Session {
   readonly id: bigint
@@ -23,6 +47,8 @@ class Session {
   /** The sequence numbers of the writes in flight, in ascending order. */
   readonly #inFlight = new Set<bigint>()
   #lastSequence = 0n
+  /** These are called whenever a write has ended. */
+  readonly listeners = new Set<() => void>()
 
   constructor(id: bigint, createdMs: number) {
     this.id = id
@@ -48,6 +74,11 @@ class Session {
 
   complete(sequence: bigint): void {
     this.#inFlight.delete(sequence)
+    for (const listener of this.listeners) listener()
+  }
+
+  hasEndedUpTo(sequence: bigint): boolean {
+    return this.#lowest() > sequence
   }
 
   #lowest(): bigint {
@@ -61,22 +92,30 @@ export class Sessions {
   readonly #clock: ClientClock
   #sessions: Session[] = []
   #opening: Promise<void> | undefined
+  /** The latest is last. */
+  #givenUp: GivenUp[] = []
 
   constructor(allocateId: () => Promise<bigint>, clock: ClientClock) {
     this.#clock = clock
     this.#allocateId = allocateId
   }
 
-  /** Runs a write with a tag, or without one if all sessions are full. */
-  async withTag<T>(write: (tag: SessionTag | undefined) => Promise<T>): Promise<T> {
-    while (this.#findAvailable() === undefined && this.#sessions.length < MAX_SESSIONS) {
+  /** Runs a write with a tag, or without one if all sessions are full. The write calls `giveUp` if its outcome is unknown. */
+  async withTag<T>(
+    target: WriteTarget,
+    write: (tag: SessionTag | undefined, giveUp: () => void) => Promise<T>,
+  ): Promise<T> {
+    const earlier = this.#findGivenUp(target)
+    if (earlier) await this.#waitForOlderWrites(earlier, target.timeoutMs)
+    const choose = () => (earlier?.session.hasCapacity ? earlier.session : this.#findAvailable())
+    while (choose() === undefined && this.#sessions.length < MAX_SESSIONS) {
       this.#opening ??= this.#openSession()
       await this.#opening
     }
-    const session = this.#findAvailable()
+    const session = choose()
     const tag = session?.nextTag()
     try {
-      return await write(tag)
+      return await write(tag, () => session && tag && this.#giveUp(session, tag.sequence, target))
     } finally {
       if (tag !== undefined) session?.complete(tag.sequence)
     }
@@ -88,6 +127,48 @@ export class Sessions {
    */
   retire(tag: SessionTag | undefined): void {
     if (this.#sessions.some(({ id }) => id === tag?.session)) this.#sessions = []
+    this.#givenUp = this.#givenUp.filter(({ session }) => session.id !== tag?.session)
+  }
+
+  #giveUp(session: Session, sequence: bigint, { namespace, keys }: WriteTarget): void {
+    const sorted = keys.toSorted(compareBytes)
+    const [first, last] = [sorted[0], sorted.at(-1)]
+    if (first === undefined || last === undefined) return
+    this.#givenUp.push({ session, sequence, namespace, first, last, atMs: this.#clock.nowMs() })
+    if (this.#givenUp.length > MAX_GIVEN_UP) this.#givenUp.shift()
+  }
+
+  #findGivenUp({ namespace, keys }: WriteTarget): GivenUp | undefined {
+    const oldestMs = this.#clock.nowMs() - MAX_AGE_MS
+    while ((this.#givenUp[0]?.atMs ?? oldestMs) < oldestMs) this.#givenUp.shift()
+    return this.#givenUp.findLast(
+      (each) =>
+        each.namespace === namespace &&
+        keys.some((key) => compareBytes(each.first, key) <= 0 && compareBytes(key, each.last) <= 0),
+    )
+  }
+
+  /** Rejects as `unavailable` after `timeoutMs`. */
+  #waitForOlderWrites(
+    { session, sequence }: GivenUp,
+    timeoutMs: number,
+  ): Promise<void> | undefined {
+    if (session.hasEndedUpTo(sequence)) return undefined
+    return new Promise((resolve, reject) => {
+      const cancelTimer = this.#clock.after(timeoutMs, () => {
+        session.listeners.delete(check)
+        const text =
+          'nothing was written, because this write must follow earlier ones that have not ended'
+        reject(new FlareError('unavailable', text))
+      })
+      const check = (): void => {
+        if (!session.hasEndedUpTo(sequence)) return
+        session.listeners.delete(check)
+        cancelTimer()
+        resolve()
+      }
+      session.listeners.add(check)
+    })
   }
 
   #findAvailable(): Session | undefined {

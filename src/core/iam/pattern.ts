@@ -95,7 +95,8 @@ export class ActionPattern {
 }
 
 const MAX_KIND_LENGTH = 64
-const MAX_ID_LENGTH = 4096
+/** It bounds the time that a condition takes to match an ID against a pattern. */
+export const MAX_ID_LENGTH = 4096
 
 /** `kind/id`, `kind/prefix*`, `kind/*` or `*`. Only the ID may contain slashes. */
 export class ResourcePattern {

@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
+import { memberIdOf } from '../../api/chainfire/membership.ts'
 import { nodeName } from '../../base/ids.ts'
 import { survivorRoster, wouldHaveQuorum } from '../../core/membership/new-cluster.ts'
 import { nodesOf, type Roster } from '../../core/membership/roster.ts'
@@ -34,6 +35,8 @@ export interface Assessment extends Pick<StorePlan, 'groups' | 'namespaces'> {
   readonly oldClusterId: string
   /** One member has told this node that it was removed. */
   readonly isRemoved: boolean
+  /** The old cluster had found that this node's copy of Chainfire differs from the others'. */
+  readonly isCorrupt: boolean
   /** The other nodes of the old cluster. */
   readonly abandoned: readonly string[]
   /** Those of them that answered. */
@@ -84,13 +87,33 @@ export async function forceNewCluster(
     const abandoned = nodesOf(old).filter((name) => name !== node)
     const oldClusterId = old.clusterId
     const isRemoved = removalOf(cluster.roster, self) !== undefined
-    const assessment = { node, oldClusterId, isRemoved, abandoned, ...answers, groups, namespaces }
+    const oldMemberId = memberIdOf(old, node)
+    const isCorrupt = groups.some(({ alarms }) =>
+      alarms.some(({ type, member }) => type === 'CORRUPT' && member === oldMemberId),
+    )
+    const assessment = {
+      node,
+      oldClusterId,
+      isRemoved,
+      isCorrupt,
+      abandoned,
+      ...answers,
+      groups,
+      namespaces,
+    }
     if (!(await confirm(assessment))) return undefined
 
     const roster = survivorRoster(old, randomBytes(8).toString('hex'), node, publicKey)
     const hasAudit = cluster.settings.some(([key, value]) => key === 'access' && value === 'iam')
     const reason = hasAudit ? options.reason : undefined
-    const ops = plan.finish({ ...options, oldClusterId, roster, nowMs: Date.now(), reason })
+    const ops = plan.finish({
+      ...options,
+      oldClusterId,
+      oldMemberId,
+      roster,
+      nowMs: Date.now(),
+      reason,
+    })
     setRecovering(path, true)
     try {
       await promisify(store.writeLog.bind(store))(plan.logOps)

@@ -24,7 +24,13 @@ import type { Bytes } from '../../base/bytes.ts'
 import { type GroupId, type NodeName, peerId } from '../../base/ids.ts'
 import { type ApplyIo, KvMachine, KvRestore } from '../../core/chainfire/kv/machine.ts'
 import { Budget } from '../../core/chainfire/kv/slices.ts'
-import type { Command, EntryPosition, KeyValue, KvWrite } from '../../core/chainfire/kv/types.ts'
+import type {
+  Alarm,
+  Command,
+  EntryPosition,
+  KeyValue,
+  KvWrite,
+} from '../../core/chainfire/kv/types.ts'
 import type { RevisionId } from '../../core/chainfire/mvcc/key-index.ts'
 import { votersOnly } from '../../core/raft/configuration.ts'
 import type { Entry } from '../../core/raft/types.ts'
@@ -52,6 +58,7 @@ export interface GroupFacts {
   readonly revision: number
   readonly keys: number
   readonly leases: number
+  readonly alarms: readonly Alarm[]
 }
 
 /** Makes `node` the only voter of a group, with an empty log after the applied entry `last`. */
@@ -189,6 +196,7 @@ export class StoppedGroup {
       revision: kv.revision,
       keys: kv.keyCount,
       leases: kv.leaseCount,
+      alarms: kv.meta().alarms,
     }
   }
 

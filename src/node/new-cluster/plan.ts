@@ -40,6 +40,8 @@ export interface Survivor {
 export interface NewCluster extends TimestampBump {
   readonly oldClusterId: string
   readonly roster: Roster
+  /** The survivor's member ID in the old cluster, as etcd's API reports it. */
+  readonly oldMemberId: bigint
   /** Added to the revision of every group. */
   readonly bumpRevision: number
   /** For the audit log. Undefined if the cluster has none. */
@@ -91,10 +93,27 @@ export async function planNewCluster(store: Store, survivor: Survivor): Promise<
       ...rosterRows(records.get(HEAD_KEY), groups, cluster),
     ].map(commandOf)
     return opened.flatMap(({ member, facts }) =>
-      member.finish(node, cluster.bumpRevision, facts.group === SYSTEM ? commands : []),
+      member.finish(
+        node,
+        cluster.bumpRevision,
+        facts.group === SYSTEM ? commands : moveCorruptAlarms(facts, cluster),
+      ),
     )
   }
   return { groups, namespaces, logOps: opened.flatMap(({ member }) => member.logOps), finish }
+}
+
+/** The survivor gets a new member ID, which its own CORRUPT alarm must follow. The other members are gone, and so are their alarms. */
+function moveCorruptAlarms({ alarms }: GroupFacts, { oldMemberId, roster }: NewCluster): Command[] {
+  const member = BigInt(`0x${roster.members[0]?.id}`)
+  return alarms
+    .filter(({ type }) => type === 'CORRUPT')
+    .flatMap((alarm): Command[] => [
+      { op: 'alarm', action: 'deactivate', alarm },
+      ...(alarm.member === oldMemberId
+        ? [{ op: 'alarm', action: 'activate', alarm: { ...alarm, member } } as const]
+        : []),
+    ])
 }
 
 async function groupsIn(store: Store): Promise<GroupId[]> {

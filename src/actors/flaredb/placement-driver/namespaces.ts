@@ -11,6 +11,7 @@ import {
   dropNamespace,
   isNamespaceName,
   listNamespaces,
+  NAMESPACE_NAME_RULE,
   usageOf,
 } from '../../../core/flaredb/placement/namespaces.ts'
 import type { NamespaceRecord, StoreRecord } from '../../../core/flaredb/placement/records.ts'
@@ -37,7 +38,6 @@ import {
 import type { ModeChanges } from './mode-changes.ts'
 import type { DriverRequests } from './protocol.ts'
 
-const NAME_RULE = 'use 1 to 63 lower-case letters, digits, dots, dashes and underscores, like cache'
 /** Each namespace adds five time series. */
 const MAX_NAMESPACES_WITH_GAUGES = 1000
 
@@ -66,7 +66,7 @@ export class Namespaces {
     },
     'create-namespace': ({ name, mode }, caller) => {
       if (!isNamespaceName(name)) {
-        reject(caller, 'invalid', `${name} is not a valid namespace name: ${NAME_RULE}`)
+        reject(caller, 'invalid', `${name} is not a valid namespace name: ${NAMESPACE_NAME_RULE}`)
         return
       }
       if (!this.#isFree(name, caller)) return

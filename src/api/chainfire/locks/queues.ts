@@ -6,6 +6,9 @@
  * A client that repeats a call uses the same key, while the abandoned call may still run on another
  * node. So the key belongs to the call that wrote it last. A call wins only with a key of its own, and
  * deletes no other.
+ *
+ * The abandoned call may be the one that writes last. So a call that withdraws a key which it has not created first writes it once
+ * more, and then waits a moment. A call that still waits sees two writes after its own, and takes the key back with its place.
  */
 
 import { assert, must } from '../../../base/assert.ts'
@@ -23,6 +26,7 @@ import { nextChange } from './next-change.ts'
 import {
   type Candidate,
   ifCreatedAt,
+  ifModifiedAt,
   keyOf,
   oldestIn,
   predecessorIn,
@@ -47,6 +51,8 @@ const QUEUE_ERRORS = {
 const RETRY_MS = 200
 /** Enough for several elections. */
 const MAX_WITHDRAW_RETRIES = 50
+/** The time that a waiting call has to take its key back. */
+const NOTICE_MS = 1000
 
 export interface QueueDeps {
   readonly chainfire: Pick<Chainfire, 'range' | 'readTxn' | 'watch'>
@@ -71,10 +77,12 @@ interface Written extends TxnResponse {
 /** The call wrote its key at the revision of `header`. */
 interface Entry extends Winner {
   readonly isFirst: boolean
+  /** The number of times that the key has been written, including this one. */
+  readonly version: number
 }
 
-/** The header at which a key was the oldest, or how it disappeared. */
-type Turn = Header | 'deleted' | 'withdrawn-by-other-call'
+/** The header at which a key was the oldest, or how it disappeared or is about to. */
+type Turn = Header | 'deleted' | 'withdrawn-by-other-call' | 'given-notice'
 
 /**
  * A call that waits survives leader changes and compactions. If its signal aborts before it has won,
@@ -161,40 +169,57 @@ export class Queues {
     value: Bytes,
     signal: AbortSignal,
   ): Promise<{ readonly entry: Entry; readonly header: Header } | Status | undefined> {
+    let contested: Candidate | undefined
     while (!signal.aborted) {
-      const entry = await this.#enter(name, lease, value)
-      if (entry instanceof Status) return entry
+      const entry = await this.#enter(name, lease, value, contested)
+      if (entry === undefined || entry instanceof Status) return entry
       // An older key that is first may have won for another call, so it must never be withdrawn.
       const isNew = entry.createRevision === entry.header.revision
       if (entry.isFirst && !(isNew && signal.aborted)) return { entry, header: entry.header }
       const turn = await Promise.race([
         cancellation(signal),
-        this.#wait(queueOf(name), entry, signal),
+        this.#wait(queueOf(name), entry, signal, contested !== undefined),
       ])
       if (turn instanceof Status) {
         await this.#withdraw(entry)
         return turn
       }
       if (turn === 'deleted') return undefined
-      if (turn !== 'withdrawn-by-other-call') return { entry, header: turn }
+      if (typeof turn !== 'string') return { entry, header: turn }
+      contested = turn === 'given-notice' ? entry : undefined
     }
     return QUEUE_ERRORS.canceled
   }
 
-  /** Writes the lease's key. One that exists keeps its place. */
-  async #enter(name: Bytes, lease: bigint, value: Bytes): Promise<Entry | Status> {
+  /** Writes the lease's key. One that exists keeps its place. With `existing`, resolves to undefined if that key is gone. */
+  async #enter(
+    name: Bytes,
+    lease: bigint,
+    value: Bytes,
+    existing: Candidate | undefined,
+  ): Promise<Entry | Status | undefined> {
     const key = keyOf(name, lease)
     const first = read({ ...oldestIn(queueOf(name)), keysOnly: true })
     const success = [put(key, value, lease), read(revisionsOf(key)), first]
-    const written = await this.#write({ compare: [], success, failure: [] })
+    const written = await this.#write(
+      existing ? ifCreatedAt(existing, success) : { compare: [], success, failure: [] },
+    )
     if (written instanceof Status) return written
-    const { createRevision } = must(pairIn(written, 1), 'the key exists')
+    if (!written.succeeded) return undefined
+    const { createRevision, version } = must(pairIn(written, 1), 'the key exists')
     const isFirst = pairIn(written, 2)?.createRevision === createRevision
-    return { header: written.header, key, createRevision, isFirst }
+    return { header: written.header, key, createRevision, isFirst, version }
   }
 
-  async #wait(queue: Span, entry: Entry, signal: AbortSignal): Promise<Turn | Status> {
+  async #wait(
+    queue: Span,
+    entry: Entry,
+    signal: AbortSignal,
+    wasContested: boolean,
+  ): Promise<Turn | Status> {
     const { chainfire } = this.#deps
+    // Three calls that all wait would otherwise take the key from each other as fast as they can.
+    if (wasContested) await this.#deps.sleep(RETRY_MS)
     // One snapshot shows both that the candidate's lease still lives and that no key is older.
     const reads = [read(predecessorIn(queue, entry)), read(revisionsOf(entry.key))]
     const request = ifCreatedAt(entry, reads, reads)
@@ -206,8 +231,10 @@ export class Queues {
       // With a predecessor the key has never won, so this was not its holder's release.
       if (!found.value.succeeded)
         return isShared && predecessor ? 'withdrawn-by-other-call' : 'deleted'
-      isShared = pairIn(found.value, 1)?.modRevision !== entry.header.revision
+      const foreignWrites = must(pairIn(found.value, 1), 'the key exists').version - entry.version
+      isShared = foreignWrites > 0
       if (predecessor === undefined) return isShared ? this.#takeBack(entry) : found.header
+      if (foreignWrites > 1) return 'given-notice'
       // Watching only the predecessor wakes one waiter per release.
       const spans = [{ ...single(predecessor.key), onlyDeletes: true }, single(entry.key)]
       const afterRevision = found.header.revision
@@ -222,12 +249,30 @@ export class Queues {
     return written.succeeded ? written.header : 'deleted'
   }
 
-  async #withdraw({ key, header }: Entry): Promise<void> {
+  async #withdraw({ key, header, version }: Entry): Promise<void> {
+    const revision = version === 1 ? header.revision : await this.#giveNotice(key, header.revision)
+    if (revision !== undefined) await this.#insist(removalOf(key, revision))
+  }
+
+  /** Resolves to the revision of the notice, or to undefined if another call has written the key since `modRevision`. */
+  async #giveNotice(key: Bytes, modRevision: number): Promise<number | undefined> {
+    const written = await this.#insist(ifModifiedAt(key, modRevision, [touch(key)]))
+    if (!written?.succeeded) return undefined
+    await this.#deps.sleep(NOTICE_MS)
+    return written.header.revision
+  }
+
+  /** Repeats a write while the cluster is unavailable. Resolves to undefined if it has failed. */
+  async #insist(request: TxnRequest): Promise<Written | undefined> {
     for (let retry = 0; retry <= MAX_WITHDRAW_RETRIES; retry++) {
-      const outcome = await this.#deps.write(removalOf(key, header.revision))
-      if (outcome instanceof Status || !isTransient(outcome)) return
+      const outcome = await this.#deps.write(request)
+      if (outcome instanceof Status) return undefined
+      if (outcome.ok && outcome.value.op === 'txn')
+        return { header: outcome.header, ...outcome.value.response }
+      if (!isTransient(outcome)) return undefined
       await this.#deps.sleep(RETRY_MS)
     }
+    return undefined
   }
 
   /**

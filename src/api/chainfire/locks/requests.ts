@@ -90,6 +90,13 @@ export const ifCreatedAt = (
   failure?: readonly RequestOp[],
 ): TxnRequest => ifRevision(key, { target: 'create', value: createRevision }, success, failure)
 
+/** Runs `success` unless the key was written after `modRevision`. */
+export const ifModifiedAt = (
+  key: Bytes,
+  modRevision: number,
+  success: readonly RequestOp[],
+): TxnRequest => ifRevision(key, { target: 'mod', value: modRevision }, success)
+
 /** Deletes the key unless it was written after `modRevision`. */
 export const removalOf = (key: Bytes, modRevision: number): TxnRequest =>
-  ifRevision(key, { target: 'mod', value: modRevision }, [remove(key)])
+  ifModifiedAt(key, modRevision, [remove(key)])

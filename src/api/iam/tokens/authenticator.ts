@@ -154,6 +154,7 @@ export class TokenAuthenticator implements Authenticator {
       expiresMs: claims.exp * 1000,
       credentialExpiresMs: streamEndMs(claims),
       credentialId: claims.act === undefined ? claims.sid : undefined,
+      isDelegated: claims.act !== undefined,
       method: 'token',
     }
     if (this.#verified.size >= MAX_CACHED_TOKENS) this.#verified.clear()

@@ -9,16 +9,16 @@ import type { Bytes } from '../../../base/bytes.ts'
 import type { Clock, RandomBytes } from '../../../base/ports.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { SYSTEM_ADMIN } from '../../../core/iam/policy/built-in-roles.ts'
-import { hasAdministrator } from '../../../core/iam/policy/lockout.ts'
+import { BOOTSTRAP_USER, hasAdministrator } from '../../../core/iam/policy/lockout.ts'
 import type { PolicyRecord } from '../../../core/iam/policy/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { Caller } from '../../access/gate.ts'
 import type { PolicyCache } from '../state/policy-cache.ts'
 import { encodeRecord, recordKey } from '../state/policy-rows.ts'
+import { BOOTSTRAP_PREFIX } from './opaque-tokens.ts'
 import { BOOTSTRAP_KEY, type BootstrapRecord, bootstrapRecord } from './records.ts'
 
 const LIFETIME_MS = 24 * 60 * 60 * 1000
-const USER: PrincipalRef = { kind: 'user', id: 'bootstrap' }
 
 export interface BootstrapDeps {
   readonly policy: PolicyCache
@@ -65,7 +65,7 @@ export class Bootstrap {
     const latest = await policy.newest()
     if (!latest.ok) return latest
     if (this.#hasAdministrator()) return success(false)
-    const credential = `bootstrap-${Buffer.from(randomBytes(32)).toString('base64url')}`
+    const credential = `${BOOTSTRAP_PREFIX}${Buffer.from(randomBytes(32)).toString('base64url')}`
     const nowMs = clock.wallMs()
     const record = { hash: hashOfBootstrap(credential), expiresMs: nowMs + LIFETIME_MS, holder }
     const result = await policy.store.change([BOOTSTRAP_KEY], (found) => {
@@ -75,7 +75,11 @@ export class Bootstrap {
       if (!save(credential)) return failure('unavailable', 'the credential could not be stored')
       const rows = [
         { key: BOOTSTRAP_KEY, value: bootstrapRecord.encode(record) },
-        ...breakGlassRows(USER.id, 'Holder of the bootstrap credential', record.expiresMs),
+        ...breakGlassRows(
+          BOOTSTRAP_USER.id,
+          'Holder of the bootstrap credential',
+          record.expiresMs,
+        ),
       ]
       const auditInfo = {
         atMs: nowMs,
@@ -96,13 +100,13 @@ export class Bootstrap {
    * and API keys.
    */
   permits({ kind, id }: PrincipalRef): boolean {
-    return kind !== USER.kind || id !== USER.id || !this.#hasAdministrator()
+    return kind !== BOOTSTRAP_USER.kind || id !== BOOTSTRAP_USER.id || !this.#hasAdministrator()
   }
 
   #setRecord(record: BootstrapRecord | undefined): void {
     this.#record = record
     this.#caller = record && {
-      principal: USER,
+      principal: BOOTSTRAP_USER,
       ceiling: undefined,
       expiresMs: record.expiresMs,
       method: 'bootstrap',

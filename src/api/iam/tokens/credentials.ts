@@ -54,15 +54,14 @@ export class Credentials {
       proof,
     }
     const key = tokenRecordKey('credential', id)
-    const changed = await this.#deps.store.change([key], (found) =>
-      found.has(key)
-        ? DUPLICATE_KEY
-        : success({
-            rows: [encodeTokenChange({ kind: 'credential', id, record })],
-            value: undefined,
-            auditInfo,
-          }),
-    )
+    // A key pair's ID is its thumbprint, so the revocation of its old tokens would also cover its new ones.
+    const revocation = tokenRecordKey('revoked', id)
+    const changed = await this.#deps.store.change([key, revocation], (found) => {
+      if (found.has(key)) return DUPLICATE_KEY
+      if (found.has(revocation)) return DELETED_KEY
+      const rows = [encodeTokenChange({ kind: 'credential', id, record })]
+      return success({ rows, value: undefined, auditInfo })
+    })
     if (!changed.ok) return changed
     this.#deps.cache.apply({ kind: 'credential', id, record })
     return success({ id, secret: apiKey?.text })
@@ -126,6 +125,7 @@ const DUPLICATE_KEY = failure(
   'exists',
   'this public key is already registered; generate a new key pair',
 )
+const DELETED_KEY = failure('exists', 'this public key was deleted; generate a new key pair')
 const TOO_MANY = failure(
   'in-use',
   `the principal has ${MAX_CREDENTIALS} credentials, which is the limit; delete unused or expired ones`,

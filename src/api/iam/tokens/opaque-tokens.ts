@@ -84,3 +84,5 @@ export const looksLikeRefreshToken = (text: string): boolean => text.startsWith(
 
 const macOf = ({ session, generation }: RefreshToken, root: Bytes): Buffer =>
   createHmac('sha256', deriveKey(root, 'refresh')).update(`${session}.${generation}`).digest()
+
+export const BOOTSTRAP_PREFIX = 'bootstrap-'

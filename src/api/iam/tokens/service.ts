@@ -16,7 +16,7 @@ import { isScopeWithin, parseNewScope, parseScope } from '../../../core/iam/toke
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { IssuedToken, TokenMinter, TokenVerifier } from './access-tokens.ts'
 import { type ScopedPrincipal, STALE_POLICY, type TokenDeps } from './deps.ts'
-import { looksLikeRefreshToken } from './opaque-tokens.ts'
+import { BOOTSTRAP_PREFIX, looksLikeApiKey, looksLikeRefreshToken } from './opaque-tokens.ts'
 import type { Revoker } from './revoker.ts'
 import type { ActiveSession, Sessions } from './sessions.ts'
 
@@ -42,7 +42,7 @@ export interface ExchangeOptions {
   readonly audience: string
 }
 
-export interface TokenServiceDeps extends Pick<TokenDeps, 'issuer' | 'policy'> {
+export interface TokenServiceDeps extends Pick<TokenDeps, 'catchUp' | 'issuer' | 'policy'> {
   readonly minter: TokenMinter
   readonly verifier: TokenVerifier
   readonly sessions: Sessions
@@ -119,8 +119,8 @@ export class TokenService {
     const self = subjectOf(client.principal)
     const actor = self === claims.sub ? undefined : self
     const { kind, id } = principal
-    if (actor !== undefined && !policy.isAllowed(client, ACT_FOR, { kind, id }))
-      return DELEGATION_DENIED
+    if (actor !== undefined && !(await this.#isAllowed(client, ACT_FOR, { kind, id })))
+      return policy.isCutOff ? STALE_POLICY : DELEGATION_DENIED
     const narrowed = catchInvalidScope(() =>
       success(downscope(claims, { scope: options.scope, actor })),
     )
@@ -147,6 +147,7 @@ export class TokenService {
     const { minter, verifier, revoker, sessions, policy } = this.#deps
     const now = minter.now()
     if (!now.ok) return now
+    if (looksLikeApiKey(token) || token.startsWith(BOOTSTRAP_PREFIX)) return NOT_A_TOKEN
     if (looksLikeRefreshToken(token)) {
       const id = await sessions.idOf(token, now.value)
       if (!id.ok || id.value === undefined) return id.ok ? success(undefined) : id
@@ -169,7 +170,15 @@ export class TokenService {
       return success(claims)
     }
     const { kind, id } = parseSubject(claims.sub) as PrincipalRef
-    return success(policy.isAllowed(client, INTROSPECT, { kind, id }) ? claims : undefined)
+    if (await this.#isAllowed(client, INTROSPECT, { kind, id })) return success(claims)
+    return policy.isCutOff ? STALE_POLICY : success(undefined)
+  }
+
+  /** Catches up before it denies, so that a permission that was just granted on another node works at once. */
+  async #isAllowed(client: OAuthClient, action: string, subject: PrincipalRef): Promise<boolean> {
+    const { policy, catchUp } = this.#deps
+    if (!policy.isAllowed(client, action, subject)) await catchUp()
+    return policy.isAllowed(client, action, subject)
   }
 
   /** Accepts only tokens whose audience is the cluster or the client. */
@@ -224,6 +233,11 @@ const SCOPE_TOO_WIDE = failure(
   'invalid',
   'the requested scope exceeds that of the credential',
   'scope',
+)
+const NOT_A_TOKEN = failure(
+  'invalid',
+  'this is a key and not a token, so it was not revoked; delete an API key with `plasma iam key rm`, and end the bootstrap credential by creating an administrator',
+  'token',
 )
 const INACTIVE_FEDERATED = failure('denied', 'the federated principal is not active')
 const INVALID_SUBJECT_TOKEN = failure(

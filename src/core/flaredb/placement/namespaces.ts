@@ -53,6 +53,9 @@ export const DEFAULT_NAMESPACE = 'default'
 
 const NAME = /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/
 
+export const NAMESPACE_NAME_RULE =
+  'use 1 to 63 lower-case letters, digits, dots, dashes and underscores, with a letter or digit at each end, like cache'
+
 export const isNamespaceName = (name: string): boolean => NAME.test(name)
 
 /**

@@ -31,6 +31,7 @@ export interface PresentedCredential {
    * it.
    */
   readonly isRenewable: boolean
+  readonly isDelegated?: boolean | undefined
 }
 
 /**
@@ -63,6 +64,13 @@ export function checkNewCredential(
         return
       throw new ChangeRejected('denied', expiryError(presented), 'expires_ms')
     }
+    // The key would not name the actor, and would survive the actor's revocation.
+    if (presented.isDelegated)
+      throw new ChangeRejected(
+        'denied',
+        'a delegated token cannot create a key for its subject',
+        'principal',
+      )
     const requested = scope === '' ? UNSCOPED : parseScope(scope)
     if (grantor.ceiling !== undefined && !isScopeWithin(requested, grantor.ceiling)) {
       throw new ChangeRejected(

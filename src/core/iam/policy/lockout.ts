@@ -10,15 +10,27 @@ import { ownerLevel } from '../restrictions.ts'
 import { compilePermission, covers, overlaps } from '../rules.ts'
 import type { Condition, Guardrail, Permission, PrincipalRef } from '../types.ts'
 import { SYSTEM_ADMIN } from './built-in-roles.ts'
-import { activeAccountsOf, type Draft, permissionsOf, type RecordSource } from './record-source.ts'
+import {
+  activeAccountsOf,
+  type Draft,
+  isAmong,
+  permissionsOf,
+  type RecordSource,
+} from './record-source.ts'
 import type { PolicyStore } from './store.ts'
 import { ChangeRejected } from './validate.ts'
 
+/** The holder of the bootstrap credential. It can log in only while there is no administrator, so it never counts as one. */
+export const BOOTSTRAP_USER: PrincipalRef = { kind: 'user', id: 'bootstrap' }
+
 export function checkAdministratorRemains(before: PolicyStore, draft: Draft): void {
   if (!draft.changes.some(({ kind }) => RELEVANT_KINDS.has(kind))) return
-  if (!hasAdministrator(draft) && hasAdministrator(before)) {
+  // A federated principal needs an issuer, which may be misspelt, deleted or down. So it cannot replace the last account.
+  const isLost = (counts: (principal: PrincipalRef) => boolean): boolean =>
+    !hasAdministrator(draft, counts) && hasAdministrator(before, counts)
+  if (isLost(({ kind }) => kind !== 'federated') || isLost(() => true)) {
     const text =
-      'the change would leave no system administrator; grant SystemAdmin to another account first'
+      'the change would leave no system administrator; grant SystemAdmin to another user or service account first'
     throw new ChangeRejected('in-use', text)
   }
 }
@@ -40,7 +52,10 @@ const ESSENTIAL = [
 ] as const
 
 /** Whether an account has `SystemAdmin` without expiry or condition, and can always use its essential permissions. */
-export function hasAdministrator(records: RecordSource): boolean {
+export function hasAdministrator(
+  records: RecordSource,
+  counts = (_: PrincipalRef) => true,
+): boolean {
   const bindings = records.all('binding')
   const guardrails = records.all('guardrail').filter(({ scope }) => depthOf(scope) === 0)
   const denies = bindings
@@ -48,6 +63,8 @@ export function hasAdministrator(records: RecordSource): boolean {
     .filter(({ role }) => touchesEssential(permissionsOf(records, role)))
     .map((binding) => ({ ...binding, accounts: activeAccountsOf(binding.principal, records) }))
   const isUnrestricted = ([name, account]: readonly [string, PrincipalRef]): boolean =>
+    counts(account) &&
+    !isAmong([BOOTSTRAP_USER])(account) &&
     !guardrails.some((guardrail) => mayForbid(guardrail, account)) &&
     !denies.some(({ accounts, condition }) => accounts.has(name) && mayHold(condition, account))
   return bindings.some(

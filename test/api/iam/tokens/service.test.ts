@@ -1,10 +1,11 @@
 /** The token service on a three-node cluster: issuance, rotation, revocation and credentials. */
 
 import assert from 'node:assert/strict'
-import type { X509Certificate } from 'node:crypto'
+import { randomBytes, type X509Certificate } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import { exportJWK, generateKeyPair } from 'jose'
 import type { TokenEvent } from '../../../../src/api/iam/tokens/audited-service.ts'
+import { newApiKey } from '../../../../src/api/iam/tokens/opaque-tokens.ts'
 import type { OAuthClient, TokenGrant } from '../../../../src/api/iam/tokens/service.ts'
 import { failure, type Outcome } from '../../../../src/core/iam/outcome.ts'
 import { KEY_ROTATION } from '../../../../src/core/iam/token/key-rotation.ts'
@@ -246,6 +247,20 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.deepEqual([access.scope, access.seconds], ['kv:key:read', 300])
     const claims = unwrap(await first.service.introspect(clientAs(ADA), access.token))
     assert.deepEqual([claims?.sub, claims?.act], ['user/ada', { sub: 'service-account/ci' }])
+  })
+
+  it('can be exchanged and introspected with a permission that the node has yet to hear of', async () => {
+    const token = accessOf(await first.service.issueForClient(clientAs(ADA), ''))
+    const zed = clientAs({ kind: 'user', id: 'zed' })
+    world.unseenRights.add('user/zed iam:token:act-for user/ada')
+    unwrap(await first.service.exchange(zed, token, { scope: '', audience: '' }))
+    world.unseenRights.add('user/zed iam:token:introspect user/ada')
+    assert.equal(unwrap(await first.service.introspect(zed, token))?.sub, 'user/ada')
+  })
+
+  it('are the only credentials that can be revoked by presenting them', async () => {
+    for (const key of ['bootstrap-abc', newApiKey(randomBytes).text])
+      assert.equal(reasonOf(await first.service.revoke(key)), 'invalid')
   })
 
   it('cannot be extended by using them as client credentials', async () => {

@@ -397,6 +397,18 @@ describe('a credential', () => {
     assert.equal(rejected('iam:*', 0), 'expires_ms')
   })
 
+  it('that is a delegated token creates no key for its subject', () => {
+    const policy = policyWith()
+    const key = { principal: root, scope: '', expiresMs: 40 }
+    const creates = (isDelegated: boolean): boolean =>
+      checkNewCredential(policy.records, policy.grantor(root), key, {
+        untilMs: 50,
+        isRenewable: false,
+        isDelegated,
+      }).ok
+    assert.deepEqual([creates(false), creates(true)], [true, false])
+  })
+
   it('that is an expiring key creates no longer key for another account', () => {
     const policy = policyWith(roleBinding('app', app, 'ProjectAdmin', SHOP))
     const creates = (caller: PrincipalRef, expiresMs: number, isRenewable = false) => {
