@@ -11,7 +11,7 @@ import { LIFETIME } from './lifetime.ts'
 import { MEMBERSHIP } from './membership.ts'
 import { FEED, MERGE } from './merge.ts'
 import type { Mutant } from './mutant.ts'
-import { PAST_FAULTS } from './past-faults.ts'
+import { ATTACKS, PAST_FAULTS } from './past-faults.ts'
 import { PLACEMENT } from './placement.ts'
 import { REALTIME } from './realtime.ts'
 import { WORKERS } from './workers.ts'
@@ -29,7 +29,7 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('chainfire', [...CHAINFIRE, ...MEMBERSHIP]),
   ...inSuite('maintenance', MAINTENANCE),
   ...inSuite('flare', FLARE),
-  ...inSuite('requests', PAST_FAULTS),
+  ...inSuite('requests', [...PAST_FAULTS, ...ATTACKS]),
   ...inSuite('placement', PLACEMENT),
   ...inSuite('merge', MERGE),
   ...inSuite('feed', FEED),

@@ -408,6 +408,11 @@ export const CHAINFIRE = [
     ),
   ),
   mutant(
+    'recovery-keeps-history',
+    'a forced recovery compacts the old revisions, so that no watcher misses the loss of writes',
+    edit('node/new-cluster/group.ts', 'revision, compactRevision: revision }', 'revision }'),
+  ),
+  mutant(
     'late-call-withdraws-at-once',
     'a waiting call keeps its place if a canceled call with the same lease arrives after it',
     edit(QUEUES, 'version === 1 ?', 'version > 0 ?'),

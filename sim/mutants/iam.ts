@@ -180,4 +180,28 @@ export const IAM = [
     'a call that the rules for granting deny is in the audit log',
     edit('api/iam/handler-support.ts', "if (reason === 'denied' &&", "if (reason === 'exists' &&"),
   ),
+  mutant(
+    'long-key-denied',
+    'a key of more than 4096 bytes is allowed like any other',
+    edit('api/chainfire/rules.ts', 'key.subarray(0, MAX_ID_LENGTH)', 'key'),
+  ),
+  mutant(
+    'federated-last-administrator',
+    'a federated principal cannot replace the last administrator',
+    edit('core/iam/policy/lockout.ts', "kind !== 'federated'", "kind !== 'group'"),
+  ),
+  mutant(
+    'deleted-key-pair-returns',
+    'a deleted key pair cannot be registered again',
+    edit(
+      'api/iam/tokens/credentials.ts',
+      '      if (found.has(revocation)) return DELETED_KEY\n',
+      '',
+    ),
+  ),
+  mutant(
+    'api-key-revoked-as-token',
+    'RevokeToken does not report success for an API key that it leaves valid',
+    edit('api/iam/tokens/service.ts', 'looksLikeApiKey(token) ||', 'false ||'),
+  ),
 ]

@@ -137,3 +137,25 @@ export const PAST_FAULTS = [
     ),
   ),
 ]
+
+/** Faults that readers found on real nodes after the simulator had missed them. */
+export const ATTACKS = [
+  mutant(
+    'given-up-write-returns',
+    'a write that was given up does not overwrite a later one, even while an older write is in flight',
+    edit(
+      'client/flaredb/session.ts',
+      'if (session.hasEndedUpTo(sequence)) return undefined',
+      'if (sequence > 0n) return undefined',
+    ),
+  ),
+  mutant(
+    'locked-before-deadline',
+    'a call waits for a lock until its own deadline, and not only for one attempt',
+    edit(
+      'client/endpoints.ts',
+      'if (error.isLocked) return repeatable',
+      'if (error.isLocked) return false',
+    ),
+  ),
+]

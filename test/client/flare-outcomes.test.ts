@@ -7,7 +7,7 @@ import { Endpoints } from '../../src/client/endpoints.ts'
 import { connect, type FlareClient, textOf } from '../../src/client/flaredb/index.ts'
 import { MAX_SESSIONS } from '../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../src/core/flaredb/region/types.ts'
-import { KvDefinition as KV } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { KvDefinition as KV, TxnDefinition as Txn } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import { openServerOn } from '../support/client-server.ts'
 import { NO_CHAINFIRE, startFlareServer } from '../support/flare-server.ts'
 import { FlareWorld, putOf } from '../support/flare-world.ts'
@@ -40,6 +40,24 @@ describe('the FlareDB client', { timeout: 60_000 }, () => {
     const row = await db.namespace().get(name)
     return row && textOf(row.value)
   }
+
+  it('commits many keys after a very long one, which a server refuses as the first key', async () => {
+    const keys = ['n'.repeat(8192), ...Array.from({ length: 1600 }, (_, i) => `n${i}`)]
+    const endpoints = new Endpoints({ endpoints: [endpoint], tls: undefined, timeoutMs: 30_000 })
+    const mutations = keys.map(
+      (name) => ({ namespace: '', key: key(name), action: 0, value: key('') }) as const,
+    )
+    const request = { start: await db.timestamp(), firstStart: undefined, mutations }
+    const refused = endpoints.write(Txn.fullName, Txn.methods.commit, request)
+    await assert.rejects(
+      refused.finally(() => endpoints.close()),
+      /send a shorter key first/,
+    )
+    await db.transact(async (transaction) => {
+      for (const name of keys) transaction.namespace().put(name, 'v')
+    })
+    assert.equal(await stored('n1599'), 'v')
+  })
 
   /** Makes the region below `m` forget all its sessions. */
   async function crowdOutSessions(): Promise<void> {

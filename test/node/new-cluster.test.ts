@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { adminKey, decodeAdminRecord } from '../../src/actors/iam/rows.ts'
+import { memberIdOf } from '../../src/api/chainfire/membership.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
 import { regionId } from '../../src/core/flaredb/region/types.ts'
@@ -45,7 +46,12 @@ async function force(cluster: InlineCluster, node: NodeName, nowMs = 0) {
   const roster = survivorRoster(old, 'fedcba0987654321', node, self?.key ?? '')
   const options = { bumpRevision: BUMP, bumpMs: 10_000, nowMs, reason: 'a fire' }
   await promisify(store.commit.bind(store))(
-    plan.finish({ ...options, oldClusterId: old.clusterId, roster }),
+    plan.finish({
+      ...options,
+      oldClusterId: old.clusterId,
+      oldMemberId: memberIdOf(old, node),
+      roster,
+    }),
   )
   cluster.setRoster(node, roster)
   return plan
@@ -60,6 +66,20 @@ async function keysAt(cluster: InlineCluster, node: NodeName): Promise<string[]>
   assert.ok(outcome.ok)
   return outcome.value.kvs.map(({ key }) => text(key))
 }
+
+test("the survivor's CORRUPT alarm follows it to its new member ID, and the others' are dropped", async () => {
+  const cluster = new InlineCluster({ nodes: 3 })
+  const node = await cluster.leader()
+  for (const member of [7n, memberIdOf(cluster.roster(node), node)]) {
+    const alarm = { type: 'CORRUPT', member } as const
+    await cluster.resolve(cluster.router(node).write({ op: 'alarm', action: 'activate', alarm }))
+  }
+  await force(cluster, node)
+  const [facts] = (await planNewCluster(cluster.node(node).store, { node, incarnation: '' })).groups
+  assert.deepEqual(facts?.alarms, [
+    { type: 'CORRUPT', member: memberIdOf(cluster.roster(node), node) },
+  ])
+})
 
 test('the whole log is kept, revisions and leases do not go back, and the recovery is audited', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
