@@ -62,6 +62,15 @@ export const EVENTUAL = [
 
 export const MODE = [
   mutant(
+    'mode-waits-for-lost-store',
+    'a change of mode does not wait for a store that a forced recovery has declared lost',
+    edit(
+      'actors/flaredb/placement-driver/mode-changes.ts',
+      '(name) => !isGone(name)',
+      '(name) => name !== ""',
+    ),
+  ),
+  mutant(
     'scan-outlasts-mode',
     'a strong read fails if the change to eventual mode deletes its rows while it scans',
     edit('actors/flaredb/region/peer.ts', '    this.#reads.abortScans()\n', ''),

@@ -86,7 +86,10 @@ export async function inspect(caller: Caller): Promise<unknown> {
   const { db, random } = caller
   const { host } = caller.shared
   const { main } = caller.shared.knowledge.namespaces
-  const region = (await listRegions(caller)).at(random.below(4))?.id ?? 1n
+  const regions = await listRegions(caller)
+  const { id: region = 1n, namespaceId } = regions.at(random.below(4)) ?? {}
+  // The replicas of an eventual namespace may each hash before or after a write. The first namespace is always strong.
+  const mustAgree = namespaceId === regions[0]?.namespaceId
   const lacksMain = (names: readonly string[]) =>
     !names.includes(main) && `the namespace ${main} is missing`
   const calls: Record<string, (method: string) => Promise<unknown>> = {
@@ -140,7 +143,7 @@ export async function inspect(caller: Caller): Promise<unknown> {
           )
           const isCorrupt = replicas.some(({ state }) => state === ReplicaState.CORRUPT)
           return (
-            (isCorrupt || hashes.size > 1) &&
+            (isCorrupt || (mustAgree && hashes.size > 1)) &&
             `the replicas of region ${region} differ, or one is corrupt`
           )
         },

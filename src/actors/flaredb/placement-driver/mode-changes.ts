@@ -142,7 +142,13 @@ export class ModeChanges {
     { descriptor, serving, mode }: LeaderStatus,
   ): Extract<OperatorStep, { readonly type: 'mode' }> | undefined {
     if (descriptor.id !== region || !serving) return undefined
-    const next = nextModeStep(change, mode)
+    // A store that is lost for good never confirms, and its peer cannot be removed until the change has ended.
+    const isGone = (store: string): boolean =>
+      this.#state.cluster.stores.get(store as NodeName)?.state === 'gone'
+    const next = nextModeStep(change, {
+      ...mode,
+      blockers: mode.blockers.filter((name) => !isGone(name)),
+    })
     if (next.step === 'done') {
       blockers.delete(region)
       completed.add(region)
@@ -152,9 +158,7 @@ export class ModeChanges {
       blockers.set(region, next.reason)
       return undefined
     }
-    const without = descriptor.peers
-      .filter(({ store }) => this.#state.cluster.stores.get(store)?.state === 'gone')
-      .map(({ peer }) => peer)
+    const without = descriptor.peers.filter(({ store }) => isGone(store)).map(({ peer }) => peer)
     return {
       type: 'mode',
       step: next.action,
