@@ -159,6 +159,8 @@ const LAYERS = {
     'src/node/actors/manifest.ts',
     'src/node/os/directories.ts',
     'src/node/restore/contents.ts',
+    'src/node/new-cluster/group.ts',
+    'src/node/new-cluster/plan.ts',
     'src/client',
     'src/workflows/index.ts',
     'src/workflows/journal.ts',

@@ -18,7 +18,7 @@ import { Caller, failureOf } from './workload/caller.ts'
 import { Client } from './workload/client.ts'
 import type { Context } from './workload/context.ts'
 import { chooseOperations } from './workload/operations.ts'
-import { rangeOf, revoke } from './workload/requests.ts'
+import { rangeOf, remove } from './workload/requests.ts'
 import { TypedWatcher } from './workload/typed-watcher.ts'
 import { Watcher } from './workload/watcher.ts'
 
@@ -31,7 +31,6 @@ const THINK_TIME_US = 20_000
 const REPLICATION_US = SECOND / 2
 /** Under load, a node writes the rows of an applied entry within this time. */
 const FLUSH_US = SECOND
-const UNKNOWN_LEASE = 3n
 
 /** The new cluster starts from these writes. */
 type Origin = Pick<DisasterFacts, 'revision' | 'includesUs' | 'isCommitted'>
@@ -83,10 +82,10 @@ export class Disaster implements Phase {
     return checkDisaster(this.#context.history, this.#facts, world.observer.timeline())
   }
 
-  /** A node writes the rows of its last entries only when its log grows. Revoking an unknown lease makes it grow, and changes nothing. */
+  /** A node writes the rows of its last entries only when its log grows. Deleting a missing key makes it grow, and changes nothing. */
   async #flushDisks(): Promise<void> {
     await this.#operator.sleep(FLUSH_US)
-    do await this.#operator.write(revoke(UNKNOWN_LEASE)).then(() => this.#operator.sleep(POLL_US))
+    do await this.#operator.write(remove('missing')).then(() => this.#operator.sleep(POLL_US))
     while (this.#sim.world.observer.lastRevision < this.#context.seenRevision)
   }
 

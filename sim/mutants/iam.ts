@@ -204,4 +204,9 @@ export const IAM = [
     'RevokeToken does not report success for an API key that it leaves valid',
     edit('api/iam/tokens/service.ts', 'looksLikeApiKey(token) ||', 'false ||'),
   ),
+  mutant(
+    'restriction-outranks-superior',
+    "an org's administrator can delete a project's guardrail, whatever it forbids",
+    edit('core/iam/policy/requirements.ts', 'level < 0 ? undefined', 'level < 9 ? undefined'),
+  ),
 ]

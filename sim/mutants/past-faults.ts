@@ -143,11 +143,7 @@ export const ATTACKS = [
   mutant(
     'given-up-write-returns',
     'a write that was given up does not overwrite a later one, even while an older write is in flight',
-    edit(
-      'client/flaredb/session.ts',
-      'if (session.hasEndedUpTo(sequence)) return undefined',
-      'if (sequence > 0n) return undefined',
-    ),
+    edit('client/flaredb/session.ts', 'this.#lowest() > sequence', 'sequence > 0n'),
   ),
   mutant(
     'locked-before-deadline',

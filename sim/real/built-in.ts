@@ -2,8 +2,8 @@
 
 import { UsageError } from '../commands/arguments.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import { iamSuite } from '../iam/real-suite.ts'
 import { configuredSuite } from './configured-suite.ts'
+import { iamSuite } from './iam-suite.ts'
 import type { RealOutput, RealReport } from './report.ts'
 import { runReal } from './run.ts'
 import { storeSuite } from './store-suite.ts'

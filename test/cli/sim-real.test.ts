@@ -1,6 +1,6 @@
 /** `plasma sim run --real`. Its checks of the history are tested in test/sim/real.test.ts. */
 
-// @covers sim/real/*.ts sim/iam/real-*.ts src/node/debug
+// @covers sim/real/*.ts sim/iam/real-load.ts src/node/debug
 
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

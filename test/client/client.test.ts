@@ -111,7 +111,7 @@ describe('the client', { timeout: 30_000 }, () => {
     const drain = async () => {
       for await (const _batch of watch);
     }
-    assert.match((await failureOf(drain())).message, /^the revisions up to \d+ are compacted$/)
+    assert.match((await failureOf(drain())).message, /^the revisions before \d+ are compacted$/)
   })
 })
 

@@ -7,7 +7,7 @@ import { Endpoints } from '../../src/client/endpoints.ts'
 import { connect, type FlareClient, textOf } from '../../src/client/flaredb/index.ts'
 import { MAX_SESSIONS } from '../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../src/core/flaredb/region/types.ts'
-import { KvDefinition as KV, TxnDefinition as Txn } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { KvDefinition as KV } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import { openServerOn } from '../support/client-server.ts'
 import { NO_CHAINFIRE, startFlareServer } from '../support/flare-server.ts'
 import { FlareWorld, putOf } from '../support/flare-world.ts'
@@ -41,22 +41,22 @@ describe('the FlareDB client', { timeout: 60_000 }, () => {
     return row && textOf(row.value)
   }
 
-  it('commits many keys after a very long one, which a server refuses as the first key', async () => {
-    const keys = ['n'.repeat(8192), ...Array.from({ length: 1600 }, (_, i) => `n${i}`)]
-    const endpoints = new Endpoints({ endpoints: [endpoint], tls: undefined, timeoutMs: 30_000 })
-    const mutations = keys.map(
-      (name) => ({ namespace: '', key: key(name), action: 0, value: key('') }) as const,
-    )
-    const request = { start: await db.timestamp(), firstStart: undefined, mutations }
-    const refused = endpoints.write(Txn.fullName, Txn.methods.commit, request)
-    await assert.rejects(
-      refused.finally(() => endpoints.close()),
-      /send a shorter key first/,
-    )
-    await db.transact(async (transaction) => {
-      for (const name of keys) transaction.namespace().put(name, 'v')
+  it('refuses a transaction whose locks would each hold a very long lowest key', async () => {
+    const commit = (long: string) =>
+      db.transact(async (transaction) => {
+        for (let i = 0; i < 1600; i++) transaction.namespace().put(`o${i}`, long)
+        transaction.namespace().put(long.repeat(8192), '')
+      })
+    await assert.rejects(commit('n'), {
+      reason: 'invalid',
+      message: /the lowest key has 8192 bytes/,
     })
-    assert.equal(await stored('n1599'), 'v')
+    await commit('p')
+    assert.equal(await stored('o1599'), 'p')
+  })
+
+  it('reports the reason of an error whose text ends in a space', async () => {
+    await assert.rejects(db.namespace('x ').get('k'), { reason: 'not-found' })
   })
 
   /** Makes the region below `m` forget all its sessions. */

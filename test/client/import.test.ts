@@ -53,12 +53,18 @@ async function start(t: TestContext) {
     abort: (keepData: boolean) =>
       abortImport(target.reader, report, { ...options, keepData }, async () => {}),
     /** Leaves an import at `revision`. */
-    async interrupted(revision: number, pairs: readonly KeyValue[], leases: bigint[] = []) {
+    async interrupted(
+      revision: number,
+      pairs: readonly KeyValue[],
+      leases: bigint[] = [],
+      verified = 0,
+    ) {
       const { remote } = target.reader
       const writer = await Writer.start(remote, SOURCE_ID, await statusOf(remote))
       for (const id of leases) await writer.setLease(id, 5)
       for (const kv of pairs) await writer.add(kv)
       writer.advance(revision)
+      writer.markVerified(verified)
       await writer.flush()
     },
   }
@@ -90,6 +96,12 @@ for (const [problem, revision, pairs] of [
     await assert.rejects(target.kv.put('k', ''), /in progress/)
   })
 }
+
+it('compares recent values again, because etcd may have been restored since the last run', async (t) => {
+  const { run, interrupted } = await start(t)
+  await interrupted(3, [A, { ...B, value: Buffer.from('lost') }], [], 3)
+  await assert.rejects(run('cutover'), { reason: 'mismatch', message: /b has another value/ })
+})
 
 it('removes a deleted key of an incomplete revision, and corrects the leases', async (t) => {
   const { source, target, run, interrupted } = await start(t)

@@ -38,8 +38,9 @@ function* problemsOf(
   if (firstRevision <= timeline.last)
     yield `the new cluster starts at revision ${firstRevision}, although the old one had reached ${timeline.last}`
 
+  // The disks may have only a part of the last revision.
   const [actual, expected] = [format(pairs), format(timeline.range('\0', '\0', revision))]
-  if (isCommitted && revision <= timeline.last && actual !== expected)
+  if (isCommitted && revision < timeline.last && actual !== expected)
     yield `the new cluster starts with the pairs ${actual}, but revision ${revision} had ${expected}`
 
   for (const call of calls.filter(isLinearizable)) {

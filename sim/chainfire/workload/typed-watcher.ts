@@ -31,7 +31,7 @@ export async function followWatch(
     }
   } catch (error) {
     const cancelReason = failureOf(error).error
-    const compactRevision = Number(/up to (\d+) are compacted/.exec(cancelReason)?.[1] ?? 0)
+    const compactRevision = Number(/before (\d+) are compacted/.exec(cancelReason)?.[1] ?? 0)
     add({ revision: 0, events: [], canceled: true, cancelReason, compactRevision })
   }
 }

@@ -6,7 +6,7 @@
 import { nodeName } from '../../../src/base/ids.ts'
 import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { NodeProfile } from '../../../src/core/membership/identity.ts'
-import { initialRoster } from '../../../src/core/membership/roster.ts'
+import { initialRoster, votersOf } from '../../../src/core/membership/roster.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
 import { emptyFiles, startAdmission } from '../world/identity-files.ts'
 import type { SimNode } from '../world/node.ts'
@@ -68,7 +68,9 @@ export class MisconfiguredProcess {
 
   #handshakes(): void {
     const { scheduler, network, nodes } = this.#world
-    const { name } = this.#node
+    const { name, files } = this.#node
+    // A sole voter and its copy are both a whole cluster, and nothing tells which of them is the original.
+    if (files.roster && votersOf(files.roster).length === 1) return
     for (const peer of nodes) {
       if (this.#stopped) return
       const reachable = peer === this.#node || !network.blocked(name, peer.name)

@@ -79,8 +79,8 @@ interface Barrier {
   readonly by: AdminCall
 }
 
-/** An open watch loses its permission within 1.2 s, plus the request timeout if its node has no quorum. */
-const WATCH_GRACE_US = 1_200_000 + 3_500_000
+/** An open watch gets nothing that was written more than 4 s after it has lost its permission. The rest allows for the drift of clocks. */
+const WATCH_GRACE_US = 4_100_000
 
 const same = (a: Facts | string, b: Facts | undefined): boolean => String(a) === String(b)
 

@@ -75,7 +75,7 @@ function isAllowed(
   if (reason === 'undetermined' && context.isUndisturbed && !mayBeForgotten)
     return mayBeInterrupted(context, call)
   if (reason === 'locked' && ['put', 'batch', 'get'].includes(call.method))
-    return isAtDeadline(call)
+    return isAtDeadline(call, LAST_LOCK_WAIT_US)
   if (UNAVAILABLE.includes(reason)) return true
   if (call.type === 'other' && call.mustFail)
     return reason === call.mustFail || reason === 'namespace-mode' || reason === 'not-found'
@@ -121,8 +121,13 @@ function mayBeInterrupted({ calls }: Context, call: FlareCall): boolean {
 }
 
 /** A server may keep half of the time for sending its response, and its timers count whole milliseconds. */
-const isAtDeadline = ({ invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall): boolean =>
-  returnUs - invokeUs + 1000 >= timeoutMs * 400
+const isAtDeadline = (
+  { invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall,
+  slackUs = 1000,
+): boolean => returnUs - invokeUs + slackUs >= timeoutMs * 400
+
+/** A server does not begin to wait for a lock if so little time is left. */
+const LAST_LOCK_WAIT_US = 200_000
 
 /** Whether the oldest timestamp that the call needs may be below the safe point, or from before its namespace was created. */
 function isTooOld(context: Context, call: FlareCall, earlier: readonly NamespaceCall[]): boolean {

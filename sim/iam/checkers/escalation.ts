@@ -34,6 +34,8 @@ interface Grant {
   readonly untilMs: number
   /** If set, only bindings of this level or a higher one count. */
   readonly level?: number
+  /** The author may hold this instead. */
+  readonly alternative?: Grant
 }
 
 export interface Write {
@@ -59,8 +61,13 @@ function grantsOf({ before, after, draft }: Write, nowMs: number): Grant[] {
     untilMs,
     level: ownerOf(rule),
   })
+  // A level above a restriction's owner may remove it without holding what it forbids.
+  const fromAbove = (kind: string, rule: Binding | Guardrail, untilMs: number) =>
+    ownerOf(rule) > 0 && {
+      alternative: { ...ownership(kind, rule, untilMs), level: ownerOf(rule) - 1 },
+    }
   const lifted = (deny: Binding): Grant[] => [
-    ofBinding(deny),
+    { ...ofBinding(deny), ...fromAbove('binding', deny, deny.expiresAt ?? FOREVER) },
     ...(deny.imposedBy ? [ownership('binding', deny, deny.expiresAt ?? FOREVER)] : []),
   ]
   const bound = (principal: PrincipalRef, effect: string): Binding[] =>
@@ -83,6 +90,7 @@ function grantsOf({ before, after, draft }: Write, nowMs: number): Grant[] {
       permissions: kind === 'deny' ? permissions : single('*', '*'),
       scope,
       untilMs: FOREVER,
+      ...fromAbove('guardrail', before.record, FOREVER),
     })
   }
   if (before?.of === 'group') {
@@ -153,7 +161,7 @@ export class AuthorModel {
       (write.after ?? write.before)?.of === 'role' ? 'iam:role:escalate' : 'iam:role:bind'
     return grantsOf(write, this.#nowMs).some(
       (grant) =>
-        !this.#holds(grant) && !this.#holds({ ...grant, permissions: single(override, '*') }),
+        !this.#satisfies(grant) && !this.#holds({ ...grant, permissions: single(override, '*') }),
     )
   }
 
@@ -182,11 +190,13 @@ export class AuthorModel {
     if (!this.isUnrestricted) return false
     const everything = { permissions: single('*', '*'), scope: {}, untilMs: FOREVER }
     const grants = grantsOf(write, this.#nowMs)
-    // For these new records, `grantsOf` is complete.
+    // For these changes, `grantsOf` is complete.
+    const removesGuardrail = write.before?.of === 'guardrail' && write.after === undefined
     const isComplete =
+      removesGuardrail ||
       (write.before === undefined && write.after?.of !== 'project' && write.after?.of !== 'role') ||
       this.#holds(everything)
-    return isComplete && grants.every((grant) => this.#holds(grant))
+    return isComplete && grants.every((grant) => this.#satisfies(grant))
   }
 
   /** The level that owns a restriction which the author writes, if that is above the record's scope. */
@@ -200,6 +210,10 @@ export class AuthorModel {
     })
     const level = Math.max(0, allowing)
     return level < levelOf(scopeOf(id)) ? ['system', 'org'][level] : undefined
+  }
+
+  #satisfies(grant: Grant): boolean {
+    return this.#holds(grant) || (grant.alternative !== undefined && this.#holds(grant.alternative))
   }
 
   #holds({ permissions, scope, untilMs, level = FOREVER }: Grant): boolean {

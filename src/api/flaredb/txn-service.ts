@@ -1,6 +1,6 @@
 /** `flaredb.v1.Txn`: transactions with snapshot isolation. */
 
-import { EMPTY } from '../../base/bytes.ts'
+import { compareBytes, EMPTY } from '../../base/bytes.ts'
 import type { Meter } from '../../base/ports.ts'
 import { MAX_LOCK_BYTES } from '../../core/flaredb/region/limits.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
@@ -85,14 +85,23 @@ const mutationOf = ({ namespace, key, action, value }: Mutation): NamedMutation 
   return { namespace, key, action: actionName, value: writes ? value : EMPTY }
 }
 
-/** Every lock holds a copy of the first key. A transaction whose locks fill a region by themselves would wait for room for ever. */
+/**
+ * Every lock holds a copy of the primary, which is the lowest key of one of the namespaces. A transaction whose locks fill a region by
+ * themselves would wait for room for ever.
+ */
 function checkPrimary(mutations: readonly NamedMutation[]): Status | undefined {
-  const bytes = mutations[0]?.key.length ?? 0
   const maxBytes = Math.floor((0.75 * MAX_LOCK_BYTES) / mutations.length)
-  if (bytes <= maxBytes) return undefined
-  return invalid(
-    `the first key has ${bytes} bytes, and the limit for ${mutations.length} mutations is ${maxBytes}, because each lock stores that key; send a shorter key first`,
-  )
+  if (mutations.every(({ key }) => key.length <= maxBytes)) return undefined
+  for (const own of Map.groupBy(mutations, ({ namespace }) =>
+    namespaceOrDefault(namespace),
+  ).values()) {
+    const { length } = own.map(({ key }) => key).reduce((a, b) => (compareBytes(a, b) < 0 ? a : b))
+    if (length > maxBytes)
+      return invalid(
+        `the lowest key has ${length} bytes, and the limit for ${mutations.length} mutations is ${maxBytes}, because each lock stores that key; use fewer mutations, or also lock a short key that sorts before it`,
+      )
+  }
+  return undefined
 }
 
 function checkReservation({ firstStart, keys }: ReleaseRequest): Status | undefined {

@@ -81,6 +81,9 @@ const KEY_ACCESS: Readonly<Record<string, KeyAccess>> = {
   'chainfire:kv:delete': 'write',
 }
 
+/** A stream sends nothing by a table that was last confirmed longer ago than this. It covers an election. */
+const MAX_UNCONFIRMED_MS = 4000
+
 export interface EtcdAuthGateDeps {
   readonly cache: Pick<AuthCache, 'current' | 'latest' | 'epoch'>
   readonly marker: AuthMarker
@@ -96,6 +99,8 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   readonly #streams: OpenStreams
   /** The table with which the open streams were last checked. */
   #streamsTable: AccessTable | undefined
+  /** When the last recheck began that has confirmed the table. */
+  #confirmedMs = Number.NEGATIVE_INFINITY
   readonly #waiting = new WaitingCalls()
   readonly #commonNames = new WeakMap<X509Certificate, string>()
   /** Avoids building a name for every request. */
@@ -179,13 +184,23 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   ): Rejection {
     const rejection = this.#decide(table, call, required)
     // Only a recheck, which covers the stream's earlier messages, replaces its guard.
-    if (rejection === undefined && isRead && !call.checkResponse) this.#guard(call, table)
+    const needsGuard = isRead || (isStream(call) && table?.isEnabled)
+    if (rejection === undefined && needsGuard && !call.checkResponse) this.#guard(call, table)
     return this.#streams.onDecision(call, required, rejection)
   }
 
-  /** Keeps the data after the next marker from a call that was admitted without authentication. */
+  /** Withholds responses that the call's permission may no longer cover. Without authentication, that is the data after the next marker. */
   #guard(call: InterceptedCall, table: AccessTable | undefined): void {
-    const { cache, marker } = this.#deps
+    const { cache, marker, clock } = this.#deps
+    if (table?.isEnabled && isStream(call)) {
+      const admittedMs = clock.monotonicMs()
+      // After a pause of this process, events arrive before the next recheck has found out what has changed meanwhile.
+      call.checkResponse = () =>
+        clock.monotonicMs() - Math.max(admittedMs, this.#confirmedMs) > MAX_UNCONFIRMED_MS
+          ? ETCD_ERRORS.timeout
+          : undefined
+      return
+    }
     // The cache may have moved on while the call waited for `table`.
     const epoch = table === cache.latest ? cache.epoch : (table?.state.epoch ?? 0)
     call.checkResponse = () =>
@@ -193,7 +208,9 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   }
 
   async #recheckStreams(): Promise<void> {
+    const startMs = this.#deps.clock.monotonicMs()
     const table = await this.#deps.cache.current('replica')
+    if (table !== undefined) this.#confirmedMs = Math.max(this.#confirmedMs, startMs)
     if (table !== undefined && table === this.#streamsTable) return
     this.#streamsTable = table
     this.#streams.recheck((call) => {

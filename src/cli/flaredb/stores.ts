@@ -76,7 +76,7 @@ async function drain(session: Session, name: string) {
       )
         return undefined
     }
-    return `store ${name} is draining, but no other store can take its replicas; start or add one`
+    return `store ${name} is draining, but no other store can take its replicas; start or add one, or end the drain with "store up ${name}"`
   }
 }
 

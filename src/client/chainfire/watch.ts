@@ -72,6 +72,7 @@ export async function* watch(
         // The first response fixes the resume point, so that a reconnect misses no events.
         if (!batch.created || next === 0) next = Math.max(next, batch.revision + 1)
         yield batch
+        if (hasEnded()) return
       }
     } catch (error) {
       if (hasEnded()) return
@@ -106,7 +107,7 @@ function failIfEnded(endpoint: string, response: WatchResponse): void {
   if (!response.canceled) return
   const text =
     response.compactRevision > 0n
-      ? `the revisions up to ${response.compactRevision} are compacted`
+      ? `the revisions before ${response.compactRevision} are compacted`
       : response.cancelReason || 'the watch was canceled'
   const [, name = '', details = text] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(text) ?? []
   throw new CallFailed(endpoint, REJECTIONS[name] ?? status.OUT_OF_RANGE, details, 'refused')

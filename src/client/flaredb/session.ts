@@ -77,8 +77,9 @@ class Session {
     for (const listener of this.listeners) listener()
   }
 
-  hasEndedUpTo(sequence: bigint): boolean {
-    return this.#lowest() > sequence
+  /** Whether there is room for another write, and its tag would disown the one with this sequence number. */
+  canFollow(sequence: bigint): boolean {
+    return this.hasCapacity && this.#lowest() > sequence
   }
 
   #lowest(): bigint {
@@ -106,8 +107,10 @@ export class Sessions {
     write: (tag: SessionTag | undefined, giveUp: () => void) => Promise<T>,
   ): Promise<T> {
     const earlier = this.#findGivenUp(target)
-    if (earlier) await this.#waitForOlderWrites(earlier, target.timeoutMs)
-    const choose = () => (earlier?.session.hasCapacity ? earlier.session : this.#findAvailable())
+    const deadlineMs = this.#clock.nowMs() + target.timeoutMs
+    while (earlier && !earlier.session.canFollow(earlier.sequence))
+      await this.#waitForAnEnd(earlier.session, deadlineMs)
+    const choose = () => earlier?.session ?? this.#findAvailable()
     while (choose() === undefined && this.#sessions.length < MAX_SESSIONS) {
       this.#opening ??= this.#openSession()
       await this.#opening
@@ -148,26 +151,21 @@ export class Sessions {
     )
   }
 
-  /** Rejects as `unavailable` after `timeoutMs`. */
-  #waitForOlderWrites(
-    { session, sequence }: GivenUp,
-    timeoutMs: number,
-  ): Promise<void> | undefined {
-    if (session.hasEndedUpTo(sequence)) return undefined
+  /** Resolves when any write of the session has ended. Rejects as `unavailable` at the deadline. */
+  #waitForAnEnd({ listeners }: Session, deadlineMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const cancelTimer = this.#clock.after(timeoutMs, () => {
-        session.listeners.delete(check)
+      const cancelTimer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.nowMs()), () => {
+        listeners.delete(onEnd)
         const text =
           'nothing was written, because this write must follow earlier ones that have not ended'
         reject(new FlareError('unavailable', text))
       })
-      const check = (): void => {
-        if (!session.hasEndedUpTo(sequence)) return
-        session.listeners.delete(check)
+      const onEnd = (): void => {
+        listeners.delete(onEnd)
         cancelTimer()
         resolve()
       }
-      session.listeners.add(check)
+      listeners.add(onEnd)
     })
   }
 

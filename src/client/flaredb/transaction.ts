@@ -225,7 +225,6 @@ const MAX_BACKOFF_MS = 500
 /** Added to twice the duration of the last `run`, for the time that a retry reserves its keys. */
 const HOLD_MARGIN_MS = 1000
 const RELEASE_TIMEOUT_MS = 500
-const MAX_PRIMARY_COPIES_BYTES = 2 * 1024 * 1024
 
 /**
  * `run` is called again after each conflict, so it must have no side effects outside the
@@ -251,7 +250,7 @@ export async function transact<T>(
       const value = await run(transaction)
       await transaction.checkWithdrawnInserts()
       holdMs = Math.ceil(2 * (clock.nowMs() - startedMs)) + HOLD_MARGIN_MS
-      const mutations = withShortPrimary(transaction.mutations())
+      const mutations = transaction.mutations()
       if (mutations.length === 0) return { value, version: start }
       const request = { start, mutations, firstStart: attempt > 1 ? firstStart : undefined }
       response = await calls.write(SERVICE, METHODS.commit, request, options).catch(abortIfTooOld)
@@ -271,13 +270,6 @@ export async function transact<T>(
     const retry = { firstStart, keys: [...reserved], holdMs }
     start = (await calls.read(SERVICE, METHODS.retry, retry, options)).start
   }
-}
-
-/** Every lock holds a copy of the first key, the *primary*. If that would take much memory, the shortest key goes first. */
-function withShortPrimary(mutations: Mutation[]): Mutation[] {
-  const copiedBytes = mutations.length * (mutations[0]?.key.length ?? 0)
-  if (copiedBytes <= MAX_PRIMARY_COPIES_BYTES) return mutations
-  return mutations.toSorted((a, b) => a.key.length - b.key.length)
 }
 
 /**

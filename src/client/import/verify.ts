@@ -40,7 +40,7 @@ export async function verifyKeys({ source, target, writer, report }: Sides): Pro
     const field = FIELDS.find((name) => copy[name] !== original[name])
     if (field !== undefined)
       throw mismatch(copy.key, `has ${field} ${copy[field]} instead of ${original[field]}`)
-    if (original.modRevision > writer.verifiedRevision) unverified.push(original)
+    if (original.modRevision > writer.trustedRevision) unverified.push(original)
     report.add(1)
   }
   const extra: KeyInfo | undefined = (await copies.next()).value

@@ -23,6 +23,12 @@ const send = (plasma: Remote, step: ImportRequest['step']): Promise<ImportStatus
 
 export const statusOf = (plasma: Remote): Promise<ImportStatus> => send(plasma, undefined)
 
+/**
+ * A run compares the values of this many revisions again, although an earlier run has done so. If etcd was restored from a snapshot
+ * in between, it has reused its last revisions, perhaps for other values of the same keys.
+ */
+const RECHECKED_REVISIONS = 100_000
+
 export class Writer {
   readonly #plasma: Remote
   #status: ImportStatus
@@ -30,6 +36,7 @@ export class Writer {
   /** The contents of the next step. */
   #revision: number
   #verifiedRevision: number
+  #trustedRevision: number
   #leases: ImportLease[] = []
   #changes: KeyValue[] = []
   #endedLeases: bigint[] = []
@@ -47,6 +54,7 @@ export class Writer {
     this.#status = status
     this.#revision = Number(status.revision)
     this.#verifiedRevision = Number(status.verifiedRevision)
+    this.#trustedRevision = Math.max(0, this.#verifiedRevision - RECHECKED_REVISIONS)
   }
 
   /** As of the last step. */
@@ -59,8 +67,9 @@ export class Writer {
     return this.#revision
   }
 
-  get verifiedRevision(): number {
-    return this.#verifiedRevision
+  /** The values up to this revision need no comparison. */
+  get trustedRevision(): number {
+    return this.#trustedRevision
   }
 
   /** Changes must be added in order of mod revision. Version 0 deletes the key. */
@@ -84,6 +93,7 @@ export class Writer {
 
   markVerified(revision: number): void {
     this.#verifiedRevision = Math.max(this.#verifiedRevision, revision)
+    this.#trustedRevision = Math.max(this.#trustedRevision, revision)
   }
 
   async setLease(id: bigint, ttl: number): Promise<void> {

@@ -5,6 +5,7 @@
 
 import { checkKind } from '../durable/keys.ts'
 import type { PolicyRecord } from './policy/records.ts'
+import { formatId, parseId } from './resource-id.ts'
 import type { Condition, Permission, PrincipalRef, Scope } from './types.ts'
 
 interface Unmatchable {
@@ -25,6 +26,14 @@ function checkPattern(pattern: string): string | undefined {
   if (!pattern.startsWith('actor/') || pattern === 'actor/*') return undefined
   const [, kind, key] = /^actor\/([^/*]*)\/?(.*)$/s.exec(pattern) ?? []
   return key === '' ? 'use actor/KIND/KEY or actor/KIND/*' : checkKind(kind)
+}
+
+/** A condition compares the text form of a key, which has an escape only for a byte that is not valid UTF-8. */
+function checkEscapes(value: string): string | undefined {
+  const canonical = formatId('key', parseId('key', value))
+  return canonical === value
+    ? undefined
+    : `a condition compares this key as ${JSON.stringify(canonical)}; write it in that way`
 }
 
 function inScope({ resource }: Scope): Unmatchable[] {
@@ -50,6 +59,10 @@ function inCondition(field: string, condition: Condition | undefined): Unmatchab
   if ('any' in condition) return condition.any.flatMap((each) => inCondition(field, each))
   const { key, is } = condition
   if (key.includes(VARIABLE)) return found(field, key, 'variables work only in "of", not in "key"')
+  if (key === 'resource.id' && is.startsWith('string-'))
+    return (condition.of as readonly string[]).flatMap((value) =>
+      found(field, value, checkEscapes(value)),
+    )
   // Only attributes can have any type. A time of day ignores its key.
   if (is === 'exists' || is === 'time-of-day' || /^\w+\.attribute\./.test(key)) return []
   const [isTyped, fix] =

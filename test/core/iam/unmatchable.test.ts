@@ -107,3 +107,13 @@ describe('a rule that never matches', () => {
     assert.deepEqual(parseNewScope(scope, scope), parseScope(scope))
   })
 })
+
+it('a condition on a key is rejected if it has an escape that the key would not have', () => {
+  const outcomeFor = (value: string) =>
+    outcomeOf({
+      type: 'create',
+      record: roleIf({ key: 'resource.id', is: 'string-equals', of: [value] }),
+    })
+  assert.match(outcomeFor('a\\x2a'), /compares this key as "a\*"/)
+  assert.doesNotMatch(outcomeFor('é\\xff'), /never matches/)
+})

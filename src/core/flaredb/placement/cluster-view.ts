@@ -145,6 +145,18 @@ export class ClusterView {
     )
   }
 
+  /** Returns the live stores that an operator drains, although their nodes stay in the cluster. */
+  drainedStores(): readonly StoreRecord[] {
+    const { stores, leaving } = this.cluster
+    return [...stores.values()].filter(
+      ({ name, state }) =>
+        state === 'draining' &&
+        !leaving.has(name) &&
+        !this.replication.learners.has(name) &&
+        this.liveness(name) === 'live',
+    )
+  }
+
   /** Whether the node is in the zone that the operator prefers for leaders. */
   isInLeaderZone(name: NodeName): boolean {
     const { leaderZone } = this.limits
@@ -218,7 +230,7 @@ export function bestStore(
   return best
 }
 
-/** Greedily picks the stores for a new region. It is empty, so a full store is better than none. */
+/** Greedily picks the stores for a new region. It is empty, so a full store is better than none, and so is one that an operator drains. */
 export function pickStores(view: ClusterView): readonly StoreRecord[] {
   const picked: StoreRecord[] = []
   const bestOf = (stores: readonly StoreRecord[]) =>
@@ -228,7 +240,10 @@ export function pickStores(view: ClusterView): readonly StoreRecord[] {
       picked,
     )
   while (picked.length < view.replication.replicas) {
-    const next = bestOf(view.candidates(undefined)) ?? bestOf(view.liveStores())
+    const next =
+      bestOf(view.candidates(undefined)) ??
+      bestOf(view.liveStores()) ??
+      bestOf(view.drainedStores())
     if (next === undefined) break
     picked.push(next)
   }

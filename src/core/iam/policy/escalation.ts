@@ -54,6 +54,8 @@ export interface Requirement {
   readonly level?: number
   /** The accounts that receive them. Default: any account. */
   readonly grantees?: (() => readonly PrincipalRef[]) | undefined
+  /** The caller may hold this instead. */
+  readonly alternative?: Requirement | undefined
   /** Replaces the default error message. */
   readonly error?: string
 }
@@ -106,6 +108,7 @@ export class EscalationGuard {
   require(required: Requirement, overrideAction?: string): void {
     const missing = this.#missing(required)
     if (missing === undefined) return
+    if (required.alternative && this.#missing(required.alternative) === undefined) return
     const holdsInstead = (requirement: Requirement) =>
       overrideAction !== undefined && this.holdsEscalation(overrideAction, requirement)
     if (holdsInstead(required)) return

@@ -151,16 +151,24 @@ const forGrant = (binding: Binding, context: CheckContext): Requirement => ({
   untilMs: effectiveExpiry(binding),
 })
 
-/** Removing a restriction restores what it forbade: for a ceiling, everything. */
+/**
+ * Removing a restriction restores what it forbade: for a ceiling, everything. A level above the owner need not hold that. A tenant
+ * could otherwise make a restriction permanent, by naming a permission that its superiors lack.
+ */
 function forRemoval(restriction: Restriction, context: CheckContext): readonly Requirement[] {
+  const level = ownerLevel(restriction) - 1
+  const alternative = level < 0 ? undefined : { ...forOwnership(restriction), level }
   if ('kind' in restriction) {
     const { kind, permissions, scope } = restriction
     const forbidden = kind === 'deny' ? permissions : singlePermission('*', '*')
-    return [forOwnership(restriction), { permissions: forbidden, scope, untilMs: FOREVER }]
+    return [
+      forOwnership(restriction),
+      { permissions: forbidden, scope, untilMs: FOREVER, alternative },
+    ]
   }
   // A deny that its own scope owns can also be lifted by a manager of its group or role.
   const owned = restriction.imposedBy === undefined ? [] : [forOwnership(restriction)]
-  return [...owned, forGrant(restriction, context)]
+  return [...owned, { ...forGrant(restriction, context), alternative }]
 }
 
 function forOwnership(restriction: Restriction): Requirement {

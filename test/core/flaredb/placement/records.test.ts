@@ -186,3 +186,18 @@ test('the safe point stays below the oldest lock, and does not advance while tha
   assert.equal(safePointWith(composeTs(50, 0)), before.safePoint, 'the safe point decreased')
   assert.equal(safePointWith(NO_TS), before.safePoint)
 })
+
+test('a new namespace gets a replica on a draining store rather than too few', () => {
+  const cluster = new ModelCluster()
+  for (const name of ['n1', 'n2', 'n3']) cluster.store(name)
+  const { state } = cluster
+  const drain = (store: StoreRecord) =>
+    state.put({ type: 'store', id: store.name, value: { ...store, state: 'draining' } })
+  drain([...state.stores.values()][0] as StoreRecord)
+  const picked = () => pickStores(cluster.view).map(({ name }) => name)
+  cluster.sendHeartbeats()
+  assert.deepEqual(picked(), ['n2', 'n3', 'n1'])
+  cluster.store('n4')
+  cluster.sendHeartbeats()
+  assert.deepEqual(picked(), ['n2', 'n3', 'n4'])
+})

@@ -1,71 +1,36 @@
 /** Runs IAM's workload and checkers against real nodes with `access: iam`. `run.ts` runs the same ones in the simulator. */
 
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { join } from 'node:path'
-import { retryFor } from '../../src/cli/smoke/check.ts'
 import { ScriptedClients } from '../clients/scripted.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import type { RealCluster } from '../real/cluster.ts'
-import { settingsOf } from '../real/differences.ts'
 import { RealHost } from '../real/host.ts'
 import type { Injector } from '../real/injector.ts'
-import { plasmaProgram } from '../real/node.ts'
 import type { Findings } from '../real/report.ts'
-import {
-  hasWork,
-  type RealClients,
-  type RealSuite,
-  SERVE_TIMEOUT_MS,
-  type Stage,
-} from '../real/suite.ts'
+import { storedTimeline } from '../real/stored-timeline.ts'
+import { hasWork, type RealClients, type Stage } from '../real/suite.ts'
 import { checkIamHistory } from './checkers/check.ts'
 import { nameOf } from './checkers/policy-model.ts'
-import { storedTimeline } from './real-witness.ts'
 import { countUnknown, unaryCallsOf } from './served-calls.ts'
 import { commitsOf } from './witness.ts'
 import { issuerDocument } from './workload/issuer.ts'
 import { QUIET } from './workload/names.ts'
 import { IamWorkload } from './workload/workload.ts'
 
-const MAX_STALENESS_SECONDS = 5
+export const MAX_STALENESS_SECONDS = 5
 const STALE_US = 1_010_000 * MAX_STALENESS_SECONDS
 /** A node writes its buffered audit records well within this time. */
 const AUDIT_FLUSH_US = 2_000_000
 const POLL_US = 100_000
 
-export function iamSuite(schedule: Schedule): RealSuite {
-  const sets = [
-    ...settingsOf(schedule),
-    `iam.maxStaleness=${MAX_STALENESS_SECONDS}`,
-    'audit.allows=5',
-  ]
-  let bootstrap: Bootstrap
-  return {
-    program: plasmaProgram(() => sets, 'iam'),
-    async setUp(cluster) {
-      const credential = await retryFor(SERVE_TIMEOUT_MS, () => readBootstrapCredential(cluster))
-      bootstrap = { credential, issuerUrl: await serveIssuer() }
-    },
-    createClients: (stage) => new IamClients(schedule, stage, bootstrap),
-  }
-}
-
-interface Bootstrap {
+export interface Bootstrap {
   readonly credential: string
   readonly issuerUrl: string
 }
 
-/** One of the nodes writes the credential into its data directory. */
-const readBootstrapCredential = ({ members }: RealCluster): Promise<string> =>
-  Promise.any(
-    members.map(({ local }) => readFile(join(local.data, 'bootstrap-credential'), 'utf8')),
-  ).then((text) => text.trim())
-
 /** Serves the external issuer's documents on loopback until this process exits. Returns its URL. */
-async function serveIssuer(): Promise<string> {
+export async function serveIssuer(): Promise<string> {
   const server = createServer(({ headers, url }, response) => {
     response.setHeader('content-type', 'application/json')
     response.end(JSON.stringify(issuerDocument(`http://${headers.host}${url}`)))
@@ -74,7 +39,7 @@ async function serveIssuer(): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-class IamClients implements RealClients {
+export class IamClients implements RealClients {
   readonly scripted: ScriptedClients
   readonly #schedule: Schedule
   readonly #stage: Stage
@@ -147,7 +112,7 @@ class IamClients implements RealClients {
       cluster.members.map(({ name, startedMs }) => [name, (startedMs - this.#epochMs) * 1000]),
     )
     await Promise.all(cluster.members.map((node) => node.end('SIGTERM')))
-    const commits = commitsOf(await storedTimeline(cluster.members.map(({ local }) => local.data)))
+    const commits = commitsOf(await storedTimeline(cluster.members.map(({ local }) => local.file)))
     const { cluster: spec, timeline } = this.#schedule
     const endsThreads = timeline.some(({ fault }) => fault.kind === 'throw')
     const { history } = workload
