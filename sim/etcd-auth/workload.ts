@@ -31,7 +31,7 @@ const VISITS = 700
 const INTERVAL_US = 70_000
 const RECENT_TOKENS = 8
 const FIRST_LEASE = 700_000_000n
-const WATCH_US = [500_000, 8_000_000] as const
+const WATCH_US = [500_000, 16_000_000] as const
 
 /** One user's connection and credential. */
 interface Visit extends Pick<AccessCall, 'credential' | 'isRemote' | 'node'> {
@@ -61,11 +61,11 @@ export class EtcdAuthWorkload {
       await context.host.sleep('users', random.below(INTERVAL_US))
       const choice = random.below(100)
       if (choice < 15) tasks.push(this.#logIn())
-      else if (choice < 17) tasks.push(this.#watch(this.#visitWithPassword()))
-      else if (choice < 20) tasks.push(this.#shareLease())
-      else if (choice < 25) tasks.push(this.#lookUp(this.#visitWithToken()))
+      else if (choice < 21) tasks.push(this.#watch(this.#visitWithPassword()))
+      else if (choice < 24) tasks.push(this.#shareLease())
+      else if (choice < 29) tasks.push(this.#lookUp(this.#visitWithToken()))
       else
-        tasks.push(this.#useKeys(choice < 35 ? this.#visitWithPassword() : this.#visitWithToken()))
+        tasks.push(this.#useKeys(choice < 39 ? this.#visitWithPassword() : this.#visitWithToken()))
     }
     await Promise.all(tasks)
   }

@@ -408,11 +408,6 @@ export const CHAINFIRE = [
     ),
   ),
   mutant(
-    'paused-node-keeps-watch',
-    'a node that was paused sends no event to a watch that has lost its permission meanwhile',
-    edit('api/gate/etcd-auth-gate.ts', 'MAX_UNCONFIRMED_MS = 4000', 'MAX_UNCONFIRMED_MS = 400_000'),
-  ),
-  mutant(
     'recovery-keeps-history',
     'a forced recovery compacts the old revisions, so that no watcher misses the loss of writes',
     edit('node/new-cluster/group.ts', 'revision, compactRevision: revision }', 'revision }'),

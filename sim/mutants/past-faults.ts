@@ -145,13 +145,4 @@ export const ATTACKS = [
     'a write that was given up does not overwrite a later one, even while an older write is in flight',
     edit('client/flaredb/session.ts', 'this.#lowest() > sequence', 'sequence > 0n'),
   ),
-  mutant(
-    'locked-before-deadline',
-    'a call waits for a lock until its own deadline, and not only for one attempt',
-    edit(
-      'client/endpoints.ts',
-      'if (error.isLocked) return repeatable',
-      'if (error.isLocked) return false',
-    ),
-  ),
 ]

@@ -55,6 +55,19 @@ describe('the FlareDB client', { timeout: 60_000 }, () => {
     assert.equal(await stored('o1599'), 'p')
   })
 
+  it('waits for a reserved key for longer than one attempt', async () => {
+    const reserve = async (): Promise<void> => {
+      const keys = [{ namespace: '', key: key('reserved') }]
+      assert.ok((await world.flare().beginRetry(timestamp(await db.timestamp()), keys, 5000)).ok)
+    }
+    await reserve()
+    await db.namespace().put('reserved', 'put')
+    await reserve()
+    const [part] = await db.namespace().batch([{ op: 'put', key: 'reserved', value: 'batch' }])
+    assert.equal(part?.error, undefined)
+    assert.equal(await stored('reserved'), 'batch')
+  })
+
   it('reports the reason of an error whose text ends in a space', async () => {
     await assert.rejects(db.namespace('x ').get('k'), { reason: 'not-found' })
   })

@@ -25,7 +25,7 @@ export async function createKey(
 /** Gives a new key to an account that has lost all its credentials. */
 async function replaceKey(context: Context): Promise<void> {
   const { wallet, random } = context
-  const lacking = ACCOUNTS.map(nameOf).filter((principal) => !wallet.has(principal))
+  const lacking = ACCOUNTS.map(nameOf).filter((principal) => !wallet.of(principal))
   if (lacking.length > 0) wallet.add(await createKey(context, wallet.root, random.pick(lacking)))
 }
 

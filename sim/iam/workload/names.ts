@@ -6,8 +6,8 @@ import { scopeOf } from '../checkers/policy-records.ts'
 
 const user = (id: string) => ({ kind: 'user', id }) as const
 export const ROOT = user('root')
-const ADA = user('ada')
-const BOB = user('red/bob')
+export const ADA = user('ada')
+export const BOB = user('red/bob')
 const CY = user('blue/cy')
 const CI = { kind: 'service-account', id: 'red/web/ci' } as const
 const ROBOT = { kind: 'service-account', id: 'robot' } as const

@@ -9,8 +9,9 @@ import { type PolicyRecord, RECORD_KINDS } from '../../../src/core/iam/policy/re
 import type { AuthorizationRequest, PrincipalRef } from '../../../src/core/iam/types.ts'
 import { policyRecordOf, wireRecord } from '../../../src/formats/iam/records.ts'
 import type * as wire from '../../../src/rpc/proto/iam/v1/iam.ts'
+import { nameOf } from '../checkers/policy-model.ts'
 import { type Connection, outcomeOf } from './connection.ts'
-import { INITIAL_RECORDS, ROOT_BINDING } from './names.ts'
+import { ADA, BOB, INITIAL_RECORDS, ROOT_BINDING } from './names.ts'
 import { type Context, type Operations, oneIn, some } from './operation.ts'
 import { wireQuestion } from './query-operations.ts'
 import type { Secret } from './wallet.ts'
@@ -234,6 +235,21 @@ function abdicate(context: Context): Promise<void> {
   ])
 }
 
+/** A project's administrator forbids something that the org's administrator does not hold, who then deletes that guardrail. */
+async function overrule(context: Context): Promise<void> {
+  const [lower, higher] = [BOB, ADA].map((each) => context.wallet.of(nameOf(each)))
+  if (lower === undefined || higher === undefined) return
+  const permissions = [{ actions: ['iam:role:bind'], resources: ['*'] }]
+  const record = {
+    id: 'red/web/veto',
+    scope: { org: 'red', project: 'web' },
+    kind: 'deny',
+    permissions,
+  } as const
+  await outcomeOf(change(context, lower, [{ type: 'create', record: { of: 'guardrail', record } }]))
+  await change(context, higher, [{ type: 'delete', of: 'guardrail', id: record.id, revision: 0 }])
+}
+
 export const POLICY_OPERATIONS: Operations = {
   change: [
     8,
@@ -250,6 +266,7 @@ export const POLICY_OPERATIONS: Operations = {
   preview: [0.5, preview],
   get: [1, get],
   list: [1, list],
+  overrule: [0.3, overrule],
   abdicate: [0.2, abdicate],
   exceedLimits: [0.3, exceedLimits],
 }

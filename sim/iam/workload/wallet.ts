@@ -34,8 +34,9 @@ export class Wallet {
     this.#live.push(secret)
   }
 
-  has(principal: string): boolean {
-    return this.#live.some((secret) => secret.principal === principal)
+  /** Returns the principal's oldest credential that is probably valid. */
+  of(principal: string): Secret | undefined {
+    return this.#live.find((secret) => secret.principal === principal)
   }
 
   /** Makes the credentials that have probably ended rarer. */

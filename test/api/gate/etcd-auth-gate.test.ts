@@ -17,6 +17,7 @@ import { nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
 import { INITIAL_STATE } from '../../../src/core/chainfire/auth/state.ts'
+import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
 import { MemoryAccount, MemoryBudget } from '../../../src/rpc/memory-budget.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
@@ -150,6 +151,31 @@ describe("while etcd's authentication is enabled", () => {
     }
     assert.equal(await admit({}), undefined)
     assert.equal(await admit({ 'grpcgateway-accept': '*/*' }), NO_USER)
+  })
+
+  it('a stream sends nothing after a pause of its node, until its permission is confirmed', async () => {
+    const { cluster, auth } = await setUp()
+    assert.equal(await cluster.resolve(auth.store.change(ENABLE, anyone)), undefined)
+    let nowMs = 0
+    const timers: (() => void)[] = []
+    const after = (_: number, task: () => void) => {
+      timers.push(task)
+      return () => {}
+    }
+    const clock = { ...SERVER_CLOCK, monotonicMs: () => nowMs, after }
+    const { gate } = etcdAuthOf(cluster, N1, { clock })
+    const certificate = { toLegacyObject: () => ({ subject: { CN: 'ada' } }) } as X509Certificate
+    const stream: InterceptedCall = Object.assign(callOf('v3lockpb.Lock/Lock'), {
+      ...{ peer: { address: '', certificate }, abort() {}, retained: new Set() },
+    })
+    const admitted = gate.admit(stream, { name: KEY.key, lease: 0n })
+    assert.equal(await cluster.resolve(Promise.resolve(admitted)), undefined)
+    assert.equal(stream.checkResponse?.(), undefined)
+    nowMs += 5000
+    assert.equal(stream.checkResponse?.(), ETCD_ERRORS.timeout)
+    for (const task of timers.splice(0)) task()
+    await cluster.resolve(Promise.resolve(gate.admit(callOf(RANGE), KEY)))
+    assert.equal(stream.checkResponse?.(), undefined)
   })
 
   it('a node that restarts without a quorum admits nothing', async () => {

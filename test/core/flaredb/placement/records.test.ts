@@ -190,6 +190,7 @@ test('the safe point stays below the oldest lock, and does not advance while tha
 test('a new namespace gets a replica on a draining store rather than too few', () => {
   const cluster = new ModelCluster()
   for (const name of ['n1', 'n2', 'n3']) cluster.store(name)
+  cluster.sendHeartbeats()
   const { state } = cluster
   const drain = (store: StoreRecord) =>
     state.put({ type: 'store', id: store.name, value: { ...store, state: 'draining' } })
