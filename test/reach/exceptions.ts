@@ -39,19 +39,6 @@ const IMPOSSIBLE: readonly Exception[] = [
 const GAPS: readonly Exception[] = [
   {
     goals: [
-      'etcdserverpb.Cluster/Member{Add,Remove,Update,Promote}{,:*}',
-      'etcdserverpb.Member{Add,Remove,Update,Promote}{Request,Response}.*',
-    ],
-    reason:
-      "A schedule's steps change the members through the membership actor, and not through etcd's API.",
-  },
-  {
-    goals: ['{etcdserverpb,v3lockpb,v3electionpb}.*/*:collect', 'plasma.v1.Import/Step:collect'],
-    reason:
-      'Only an automatic compaction sets a coverage mark. It is rare, because the clients usually compact first.',
-  },
-  {
-    goals: [
       'etcdserverpb.Maintenance/{Status,Downgrade}:*',
       'etcdserverpb.Maintenance/Defragment:snapshot',
       'etcdserverpb.Auth/{AuthDisable,AuthStatus,RoleList,RoleDelete}:snapshot',

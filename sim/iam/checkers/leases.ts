@@ -127,8 +127,10 @@ function ownerNeeds(
 
 /** Returns a need for each key that may be attached to the lease. */
 function keyNeeds(answer: Answer, model: RunModel, verb: string, id: bigint): HandlerNeed[] {
+  // A call that waits has written its key, even if it is denied later.
   const attempts = model.history.attempts.filter(
-    (each) => !isRefused(each) && each.invokeUs <= answer.toUs,
+    (each) =>
+      (!isRefused(each) || /\/(Lock|Campaign)$/.test(each.method)) && each.invokeUs <= answer.toUs,
   )
   const lastGrantUs = Math.max(...grantsOf(id, answer, model).map(settledUs))
   return attempts.flatMap((attempt) =>

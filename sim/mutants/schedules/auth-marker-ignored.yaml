@@ -1,6 +1,6 @@
 schedule: 1
 name: auth-marker-ignored
-seed: 9
+seed: 18
 cluster: { joining-nodes: 2, shards: 2 }
 clocks:
   n1: { drift: 400ppm }

@@ -1,7 +1,7 @@
 # A write times out while the disks stall, and is committed afterwards.
 schedule: 1
 name: change-sent-twice
-seed: 2
+seed: 3
 cluster: { iam: true }
 workload: { clients: 4, operations: 600, think-time: 40ms, in-flight: 4, tenants: true }
 timeline:

@@ -1,6 +1,6 @@
 schedule: 1
 name: merge-keeps-evaluator
-seed: 47
+seed: 49
 cluster: { nodes: 1, flare: { split-size: 64KiB } }
 workload: { clients: 2, watchers: 0, keys: 6, duration: 4s, think-time: 60ms }
 timeline:

@@ -1,6 +1,6 @@
 schedule: 1
 name: session-write-not-deduplicated
-seed: 12
+seed: 13
 cluster: { compact-entries: 20, flare: { split-size: 12KiB, keep-versions: 2s, timestamp-window: 300ms } }
 workload: { clients: 10, keys: 3, duration: 9s, think-time: 60ms, late: { share: 10%, by: 1ms..300ms } }
 timeline:
