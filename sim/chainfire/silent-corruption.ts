@@ -9,6 +9,11 @@
 import { readRevisions } from '../../src/actors/chainfire/rows.ts'
 import { currentStateKeys } from '../../src/actors/chainfire/state-keys.ts'
 import { must } from '../../src/base/assert.ts'
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  MaintenanceDefinition as Maintenance,
+} from '../../src/rpc/proto/etcdserverpb/maintenance.ts'
 import { sealInPlace } from '../../src/storage/record.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Phase } from '../engine/suite.ts'
@@ -88,6 +93,11 @@ export class SilentCorruption implements Phase {
       if (node === victim && !isRefused) return `the altered data of ${node.name} was not detected`
       if (node !== victim && !read.ok) return `${node.name} is intact, but does not serve reads`
     }
+    const request = { action: AlarmRequest_AlarmAction.GET, alarm: AlarmType.CORRUPT, memberID: 0n }
+    const listed = await this.#operator.read(Maintenance, Maintenance.methods.alarm, request)
+    const members = listed.ok ? listed.value.alarms.map(({ memberID }) => memberID) : []
+    if (members.join() !== String(this.#world.observer.corruptMember))
+      return `the CORRUPT alarm is listed for [${members}], and not just for ${victim.name}`
     return this.#world.leader() === victim ? `${victim.name} is corrupt, but leads` : undefined
   }
 }

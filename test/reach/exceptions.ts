@@ -38,23 +38,46 @@ const IMPOSSIBLE: readonly Exception[] = [
 /** The workloads should reach these, but do not yet. Remove an entry when they do. */
 const GAPS: readonly Exception[] = [
   {
-    goals: [
-      'etcdserverpb.Maintenance/{Status,Downgrade}:*',
-      'etcdserverpb.Maintenance/Defragment:snapshot',
-      'etcdserverpb.Auth/{AuthDisable,AuthStatus,RoleList,RoleDelete}:snapshot',
-      'v3lockpb.Lock/Unlock:snapshot',
-      'v3electionpb.Election/{Proclaim,Leader,Resign}:snapshot',
-      'iam.v1.IamAudit/List{Audit,Chains}:snapshot',
-      'iam.v1.IamAuthz/{BatchAuthorize,WhoCan}:snapshot',
-      'iam.v1.IamCredentials/{PutIssuer,ListIssuers,DeleteIssuer}:snapshot',
-      'iam.v1.IamToken/WhoAmI:snapshot',
-      'flaredb.v1.KvRaw/RawGet:expire',
-    ],
-    reason: 'These calls are short, and no step aims calls at these events.',
+    goals: ['etcdserverpb.MemberPromoteResponse.*'],
+    reason:
+      "The learners that the operator adds through etcd's API never start, so their promotion is always refused.",
   },
   {
     goals: [
-      'flaredb.v1.Admin/CreateNamespace:{expire,split,merge,mode,recover}',
+      'etcdserverpb.Cluster/Member{Add,Remove,Update,Promote}:{restore,recover}',
+      'etcdserverpb.Maintenance/{Alarm,Defragment,Hash,Snapshot,MoveLeader}:{restore,recover}',
+      '{etcdserverpb.Auth,v3lockpb.Lock,v3electionpb.Election,plasma.v1.Import}/*:{restore,recover}',
+    ],
+    reason:
+      'A disaster comes after the workload, and only the clients of keys, leases and watches live through it.',
+  },
+  {
+    goals: [
+      'etcdserverpb.Maintenance/{Status,Downgrade}:*',
+      'etcdserverpb.Maintenance/{Defragment,Hash,HashKV}:snapshot',
+      'etcdserverpb.Cluster/Member{Add,Remove,Update,Promote}:{snapshot,elect,collect}',
+      'etcdserverpb.Auth/{AuthDisable,RoleDelete,UserDelete,UserChangePassword,UserRevokeRole}:snapshot',
+      'etcdserverpb.Auth/{AuthStatus,RoleList}:{snapshot,elect,collect,expire}',
+      'v3lockpb.Lock/Unlock:snapshot',
+      'v3electionpb.Election/{Proclaim,Leader,Resign}:snapshot',
+      'iam.v1.IamAdmin/Get:snapshot',
+      'iam.v1.Iam{Audit,Authz,Credentials}/*:snapshot',
+      'iam.v1.IamToken/{WhoAmI,RevokeToken}:snapshot',
+      'flaredb.v1.KvRaw/RawGet:expire',
+      'flaredb.v1.Admin/{Merge,Move,Explain,Stores}:{expire,mode}',
+    ],
+    reason:
+      'These calls are rare and short, and no step aims them at these events. At most a few seeds bring them together, by chance.',
+  },
+  {
+    goals: ['flaredb.v1.KvRaw/*:recover', 'flaredb.v1.Txn/{Retry,Release}:recover'],
+    reason:
+      'Few seeds have a forced recovery, and still fewer of them an eventual namespace, or a conflict at that moment.',
+  },
+  {
+    goals: [
+      'flaredb.v1.Admin/CreateNamespace:{expire,evict,split,merge,mode,recover}',
+      'flaredb.v1.Admin/DropNamespace:{expire,mode}',
       'flaredb.v1.Admin/{DropNamespace,UpdateNamespaceMode,Move}:{restore,recover}',
     ],
     reason:

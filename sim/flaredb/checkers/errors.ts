@@ -75,7 +75,7 @@ function isAllowed(
   if (reason === 'undetermined' && context.isUndisturbed && !mayBeForgotten)
     return mayBeInterrupted(context, call)
   if (reason === 'locked' && ['put', 'batch', 'get'].includes(call.method))
-    return isAtDeadline(call, LAST_LOCK_WAIT_US)
+    return mayBeInterrupted(context, call, LAST_LOCK_WAIT_US)
   if (UNAVAILABLE.includes(reason)) return true
   if (call.type === 'other' && call.mustFail)
     return reason === call.mustFail || reason === 'namespace-mode' || reason === 'not-found'
@@ -110,20 +110,20 @@ function isAllowed(
 }
 
 /** Without faults, a write is undetermined only if its client has stopped waiting: at its deadline, or because it was closed. */
-function mayBeInterrupted({ calls }: Context, call: FlareCall): boolean {
+function mayBeInterrupted({ calls }: Context, call: FlareCall, slackUs = 1000): boolean {
   const { client, invokeUs, returnUs = Infinity } = call
   const isClosing = (other: FlareCall): boolean =>
     other.client === client &&
     other.method === 'close' &&
     invokeUs <= other.invokeUs &&
     other.invokeUs <= returnUs
-  return isAtDeadline(call) || calls.some(isClosing)
+  return isAtDeadline(call, slackUs) || calls.some(isClosing)
 }
 
 /** A server may keep half of the time for sending its response, and its timers count whole milliseconds. */
 const isAtDeadline = (
   { invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall,
-  slackUs = 1000,
+  slackUs: number,
 ): boolean => returnUs - invokeUs + slackUs >= timeoutMs * 400
 
 /** A server does not begin to wait for a lock if so little time is left. */

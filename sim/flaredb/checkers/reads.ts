@@ -151,8 +151,8 @@ class ReadChecker {
           at > floor && ledger.entryAt(namespace, key, at)?.value === undefined
         if (
           call.mode === 'strong' &&
-          !this.#observe(call, namespace, key, isNewDelete) &&
-          this.#isCovered(call, namespace)
+          this.#isCovered(call, namespace) &&
+          !this.#observe(call, namespace, key, isNewDelete)
         )
           this.#report(
             'linearizable',

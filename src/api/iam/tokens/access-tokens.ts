@@ -31,7 +31,7 @@ export interface TokenSpec {
   /** Default: the cluster. */
   readonly audience?: string | undefined
   readonly session?: string | undefined
-  /** The session's revocation epoch. This node may not have cached it yet. */
+  /** The session's revocation epoch. It replaces this node's, so that the token is revoked exactly if its session is. */
   readonly epoch?: number | undefined
   readonly actor?: Actor | undefined
   /** Unix time in seconds. It can only shorten the default lifetime. */
@@ -85,7 +85,7 @@ export class TokenMinter {
     if (!now.ok) return now
     // Read before any wait, or the token could escape a revocation of the caller's credential.
     const [cachedEpoch = 0, ...actorEpochs] = epochsOf(cache, subjectOf(principal), actor)
-    const epochs = [Math.max(cachedEpoch, spec.epoch ?? 0), ...actorEpochs]
+    const epochs = [spec.epoch ?? cachedEpoch, ...actorEpochs]
     if (!(await isActiveNow(this.#deps, principal)))
       return this.#deps.policy.isCutOff ? STALE_POLICY : INACTIVE_PRINCIPAL
     const signer = await this.#keyring.signer(now.value)
