@@ -23,7 +23,7 @@ import {
   type PolicyModel,
 } from './policy-model.ts'
 import { scopeOf } from './policy-records.ts'
-import type { Subject } from './verdict.ts'
+import { type Need, type Subject, verdictFor } from './verdict.ts'
 
 const FOREVER = Number.POSITIVE_INFINITY
 const EXPLICIT_ONLY = ['iam:role:bind', 'iam:role:escalate']
@@ -34,6 +34,8 @@ interface Grant {
   readonly untilMs: number
   /** If set, only bindings of this level or a higher one count. */
   readonly level?: number
+  /** The policy must also allow this request as a whole, with its guardrails. */
+  readonly request?: Need | undefined
   /** The author may hold this instead. */
   readonly alternative?: Grant
 }
@@ -60,6 +62,7 @@ function grantsOf({ before, after, draft }: Write, nowMs: number): Grant[] {
     scope: scopeOf(rule.id),
     untilMs,
     level: ownerOf(rule),
+    request: { action: `iam:${kind}:delete`, resource: { kind, id: rule.id, ...scopeOf(rule.id) } },
   })
   // A level above a restriction's owner may remove it without holding what it forbids.
   const fromAbove = (kind: string, rule: Binding | Guardrail, untilMs: number) =>
@@ -161,7 +164,8 @@ export class AuthorModel {
       (write.after ?? write.before)?.of === 'role' ? 'iam:role:escalate' : 'iam:role:bind'
     return grantsOf(write, this.#nowMs).some(
       (grant) =>
-        !this.#satisfies(grant) && !this.#holds({ ...grant, permissions: single(override, '*') }),
+        !this.#satisfies(grant) &&
+        !this.#holds({ ...grant, permissions: single(override, '*'), request: undefined }),
     )
   }
 
@@ -216,7 +220,9 @@ export class AuthorModel {
     return this.#holds(grant) || (grant.alternative !== undefined && this.#holds(grant.alternative))
   }
 
-  #holds({ permissions, scope, untilMs, level = FOREVER }: Grant): boolean {
+  #holds({ permissions, scope, untilMs, level = FOREVER, request }: Grant): boolean {
+    const moment = { policy: this.#policy, nowMs: this.#nowMs }
+    if (request && verdictFor(this.#author, request, moment) !== 'allow') return false
     const target = { ...scope, ...(scope.resource ?? { kind: '', id: '' }) }
     const roles = (bindings: readonly Binding[]) =>
       bindings.flatMap(({ role }) => this.#policy.permissionsOf(role))

@@ -59,10 +59,10 @@ export function isValidRecord({ of, record }: PolicyRecord, policy: PolicyModel)
     case 'role':
       return !(record.id in BUILT_IN) && areValid(record.permissions)
     case 'guardrail':
-      return hasValidScope(record) && areValid(record.permissions)
+      return hasValidScope(record, policy) && areValid(record.permissions)
     case 'binding':
       return (
-        hasValidScope(record) &&
+        hasValidScope(record, policy) &&
         policy.isActive(record.principal) &&
         isVisible(record.principal, record.id) &&
         policy.permissionsOf(record.role).length > 0 &&
@@ -78,8 +78,15 @@ export function isValidRecord({ of, record }: PolicyRecord, policy: PolicyModel)
 const isVisible = ({ kind, id }: PrincipalRef, from: string): boolean =>
   kind !== 'group' || from.startsWith(prefixOf(id))
 
-function hasValidScope({ id, scope }: Binding | Guardrail): boolean {
+function hasValidScope(rule: Binding | Guardrail, policy: PolicyModel): boolean {
+  const { id, scope } = rule
   const { org, project } = scopeOf(id)
+  // A restriction on one resource must name the project that owns it, if that is within its scope.
+  const owner =
+    scope.resource && ('kind' in rule || rule.effect === 'deny')
+      ? policy.locate(scope.resource)
+      : undefined
+  if (owner?.project && !project && (org ?? owner.org) === owner.org) return false
   return scope.org === org && scope.project === project && scope.resource?.id !== ''
 }
 

@@ -184,7 +184,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   ): Rejection {
     const rejection = this.#decide(table, call, required)
     // Only a recheck, which covers the stream's earlier messages, replaces its guard.
-    const needsGuard = isRead || (isStream(call) && table?.isEnabled)
+    const needsGuard = isRead || isStream(call)
     if (rejection === undefined && needsGuard && !call.checkResponse) this.#guard(call, table)
     return this.#streams.onDecision(call, required, rejection)
   }

@@ -124,6 +124,16 @@ describe('a node that missed AuthEnable', () => {
     for (const call of admitted) assert.equal(call.checkResponse?.(), ENABLED_MEANWHILE)
   })
 
+  it('withholds the lock from a call that was waiting for it', async () => {
+    const { cluster, auth } = await setUp()
+    const { gate } = etcdAuthOf(cluster, N1, { clock: { ...SERVER_CLOCK, after: () => () => {} } })
+    const waiting: InterceptedCall = Object.assign(callOf('v3lockpb.Lock/Lock'), { abort() {} })
+    const admitted = gate.admit(waiting, { name: KEY.key, lease: 0n })
+    assert.equal(await cluster.resolve(Promise.resolve(admitted)), undefined)
+    assert.equal(await cluster.resolve(auth.store.change(ENABLE, anyone)), undefined)
+    assert.equal(waiting.checkResponse?.(), ENABLED_MEANWHILE)
+  })
+
   it('gets the marker although the call was interrupted before it', async () => {
     const { cluster, auth, admit } = await setUp()
     const rows = rowsOf({ ...INITIAL_STATE, mode: 'enabled', epoch: 1 })

@@ -54,6 +54,8 @@ export interface Requirement {
   readonly level?: number
   /** The accounts that receive them. Default: any account. */
   readonly grantees?: (() => readonly PrincipalRef[]) | undefined
+  /** If set, no guardrail may forbid this request. Otherwise an update could do what the gate would deny to a deletion. */
+  readonly request?: Pick<AuthorizationRequest, 'action' | 'resource'> | undefined
   /** The caller may hold this instead. */
   readonly alternative?: Requirement | undefined
   /** Replaces the default error message. */
@@ -134,6 +136,7 @@ export class EscalationGuard {
       ...target,
       permissions: singlePermission(action, '*'),
       grantees: undefined,
+      request: undefined,
     }
     if (this.#missing(requirement) !== undefined) return false
     const { resource: _resource, ...place } = target.scope
@@ -149,7 +152,19 @@ export class EscalationGuard {
   }
 
   /** The first permission that is not held. */
-  #missing({ permissions, scope, untilMs, level, grantees }: Requirement): string | undefined {
+  #missing({
+    permissions,
+    scope,
+    untilMs,
+    level,
+    grantees,
+    request,
+  }: Requirement): string | undefined {
+    if (
+      request &&
+      !decide(this.#grantor.snapshot, this.#createRequest(request.action, request.resource)).allowed
+    )
+      return request.action
     const held = this.#granted(scope, untilMs, level)
     const limits = this.#limits.filter(
       ({ restriction, appliesTo }) =>

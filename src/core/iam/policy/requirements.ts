@@ -174,7 +174,9 @@ function forRemoval(restriction: Restriction, context: CheckContext): readonly R
 function forOwnership(restriction: Restriction): Requirement {
   const kind = kindOf(restriction)
   const untilMs = 'kind' in restriction ? FOREVER : effectiveExpiry(restriction)
-  return { ...forOwner(kind, restriction, `iam:${kind}:delete`), untilMs }
+  const { id } = restriction
+  const request = { action: `iam:${kind}:delete`, resource: { kind, id, ...scopeOfId(id) } }
+  return { ...forOwner(kind, restriction, request.action), untilMs, request }
 }
 
 function forOwner(
@@ -189,7 +191,7 @@ function forOwner(
     scope: scopeOfId(id),
     untilMs: FOREVER,
     level,
-    error: `${kind} ${id} is controlled by ${levelName(level)}: changing its effect needs ${action} there, for as long as that effect lasts`,
+    error: `${kind} ${id} is controlled by ${levelName(level)}: changing its effect needs ${action} there, without a condition and for as long as that effect lasts`,
   }
 }
 

@@ -7,6 +7,7 @@ import { compileCondition } from '../condition.ts'
 import type { Problem, ProblemReason } from '../outcome.ts'
 import { isKind, MalformedPolicy, ResourcePattern } from '../pattern.ts'
 import { MAX_GROUP_DEPTH } from '../principals.ts'
+import { parseId } from '../resource-id.ts'
 import { PermissionSet } from '../rules.ts'
 import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
@@ -20,6 +21,7 @@ import {
   type RecordKind,
   scopeOfId,
 } from './records.ts'
+import { Tenancy } from './tenancy.ts'
 
 /** Aborts the validation of a change. Entry points convert it to an `Outcome`. */
 export class ChangeRejected extends Error {
@@ -118,7 +120,8 @@ function checkScopeExists({ org, project }: Scope, field: string, records: Recor
   checkField(records.get('project', id) !== undefined, field, `project ${id} does not exist`)
 }
 
-function checkScope({ id, scope }: Binding | Guardrail, records: RecordSource): void {
+function checkScope(rule: Binding | Guardrail, records: RecordSource): void {
+  const { id, scope } = rule
   const prefix = idPrefixOf(scope)
   const isValid = id.startsWith(prefix) && !id.slice(prefix.length).includes('/')
   checkField(isValid, 'id', `must be ${prefix}NAME to match its scope`)
@@ -130,6 +133,23 @@ function checkScope({ id, scope }: Binding | Guardrail, records: RecordSource): 
     'scope.resource',
     'needs a kind and an id',
   )
+  if ('kind' in rule || rule.effect === 'deny') checkRestrictedResource(scope, resource, records)
+}
+
+/** A resource's scope lies below that of its project. A restriction that leaves the project out would silently restrict nothing. */
+function checkRestrictedResource(
+  scope: Scope,
+  { kind, id }: NonNullable<Scope['resource']>,
+  records: RecordSource,
+): void {
+  if (scope.project !== undefined) return
+  const { org, project } = new Tenancy(records.all('project')).withProject({
+    kind,
+    id: parseId(kind, id),
+  })
+  // The error must not tell a tenant anything about another's projects.
+  const isBelow = project !== undefined && (scope.org ?? org) === org
+  checkField(!isBelow, 'scope', `must name the project ${org}/${project}, which owns ${kind}/${id}`)
 }
 
 function checkProjectResources({ resources }: ProjectRecord): void {

@@ -371,6 +371,25 @@ describe('the system', () => {
   })
 })
 
+describe('a restriction', () => {
+  const noWrites = guardrail('no-writes', SHOP, WRITE)
+
+  it('is not lifted in another way by a caller whom a guardrail forbids to delete it', () => {
+    const harmless = update(guardrail('no-writes', SHOP, permissionFor('a:b:c')))
+    assert.equal(policyWith(noWrites).change(olga, harmless), 'done')
+    const frozen = guardrail('frozen', {}, permissionFor('iam:guardrail:delete'))
+    assert.equal(policyWith(noWrites, frozen).change(olga, harmless), 'denied')
+  })
+
+  it('on one resource must name the project that owns it', () => {
+    const resource = { kind: 'key', id: 'shop/cart' }
+    const outcomes = [{}, ACME, SHOP].map((scope) =>
+      policyWith().change(root, create(guardrail('one-key', { ...scope, resource }, WRITE))),
+    )
+    assert.deepEqual(outcomes, ['invalid', 'invalid', 'done'])
+  })
+})
+
 describe('a credential', () => {
   it('is not created for an account that is disabled or does not exist yet', () => {
     const policy = policyWith(userRecord(app.id, true), roleBinding('app', app, 'OrgAdmin', ACME))
