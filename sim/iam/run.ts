@@ -17,6 +17,7 @@ import type { Bounds } from './checkers/policy-history.ts'
 import { nameOf } from './checkers/policy-model.ts'
 import { countUnknown, unaryCallsOf } from './served-calls.ts'
 import { checkStoredAudit, unsettledChains } from './stored-audit.ts'
+import { simulatedTokenExchange } from './token-exchange.ts'
 import { installDeterministicCrypto } from './web-crypto.ts'
 import { commitsOf } from './witness.ts'
 import { issuerDocument } from './workload/issuer.ts'
@@ -55,6 +56,7 @@ export class IamSuite implements Suite {
       epochMs: EPOCH_MS,
       addresses: ADDRESSES,
       issuerUrl: 'https://login.example.com',
+      exchangeToken: simulatedTokenExchange(this.#host),
       takeOperation: () => sim.takeOperation(),
       isIdle: () => sim.isIdle,
     })

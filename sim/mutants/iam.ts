@@ -209,4 +209,38 @@ export const IAM = [
     "an org's administrator can delete a project's guardrail, whatever it forbids",
     edit('core/iam/policy/requirements.ts', 'level < 0 ? undefined', 'level < 9 ? undefined'),
   ),
+  mutant(
+    'guardrail-variable-ignored',
+    'a guardrail that names the principal in a variable cannot be escaped with a key for another account',
+    edit(
+      'core/iam/condition.ts',
+      'isPrincipalTest(condition) || JSON',
+      'isPrincipalTest(condition) || false && JSON',
+    ),
+  ),
+  mutant(
+    'break-glass-user-taken-over',
+    'an ordinary administrator cannot create a key for a break-glass user',
+    edit('core/iam/policy/requirements.ts', '(binding.breakGlass && {', '(false && {'),
+  ),
+  mutant(
+    'group-error-names-tenant',
+    'the error of a change of a group names no tenant that has bound the group',
+    edit('core/iam/policy/requirements.ts', 'levelOf(each.scope) > level ?', 'level < 0 ?'),
+  ),
+  mutant(
+    'exchange-drops-actor',
+    'a delegated token names everyone who acts through it',
+    edit('api/iam/tokens/service.ts', '&& client.isDelegated)', '&& false)'),
+  ),
+  mutant(
+    'disabled-actor-acts',
+    'a delegated token is rejected while its actor is disabled',
+    edit('api/iam/tokens/access-tokens.ts', ' && subjectsOf(act).every(isActive)', ''),
+  ),
+  mutant(
+    'delegated-token-creates-key',
+    'a delegated token cannot create a key for its subject',
+    edit('core/iam/policy/credentials.ts', 'if (presented.isDelegated)', 'if (false)'),
+  ),
 ]

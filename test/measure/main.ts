@@ -102,8 +102,8 @@ program
   .option('--percent <share>', 'the share of the seeds to run', positive, 100)
   .option('--jobs <count>', 'cores to use', positive, availableParallelism())
   .action(async (names: string[], flags: { percent: number; jobs: number }) => {
-    for (const service of SERVICES.filter(({ name }) => names.length === 0 || names.includes(name)))
-      await printReach(service, flags.percent / 100, flags.jobs)
+    const services = SERVICES.filter(({ name }) => names.length === 0 || names.includes(name))
+    await printReach(services, flags.percent / 100, flags.jobs)
   })
 
 subcommand('coverage', `report the simulator's branch coverage of ${SIMULATED.join(' and ')}`)

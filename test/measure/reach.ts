@@ -4,7 +4,7 @@ import type { Block } from '../../sim/mutants/sources.ts'
 import { inParallel, withThread } from '../../sim/mutants/thread.ts'
 import { EXCEPTIONS } from '../reach/exceptions.ts'
 import { covers, goalsOf, Matrix, schedulesOf } from '../reach/matrix.ts'
-import type { Service } from '../reach/services.ts'
+import { NOT_SIMULATED, type Service } from '../reach/services.ts'
 import { BASELINE_SECONDS } from './baseline.ts'
 import { countAt } from './branches.ts'
 import { percent } from './coverage.ts'
@@ -35,15 +35,36 @@ function linesOf(file: string): Lines {
   return { text, all: missed.length, missed }
 }
 
-/** `share` is the share of the full tier's seeds to run. */
-export async function printReach(service: Service, share: number, jobs: number): Promise<void> {
-  const files = modulesIn(Object.values(service.code).flat())
+/**
+ * Prints each service's matrix, and then its lines. The lines come last, because the seeds of one service also run the code of
+ * another: only IAM's seeds use Chainfire's leases with owners. `share` is the share of the full tier's seeds to run.
+ */
+export async function printReach(
+  services: readonly Service[],
+  share: number,
+  jobs: number,
+): Promise<void> {
+  const files = services.flatMap(({ code }) => simulatedModules(Object.values(code).flat()))
   const lines = new Map(files.map((file) => [file, linesOf(file)]))
+  for (const service of services) printMatrix(service, await runSeeds(service, share, jobs, lines))
+  printLines(services, lines)
+}
+
+const simulatedModules = (paths: readonly string[]): string[] =>
+  modulesIn(paths).filter((file) => !NOT_SIMULATED.some((path) => file.startsWith(path)))
+
+/** Removes the lines that the seeds run from `lines`. */
+async function runSeeds(
+  service: Service,
+  share: number,
+  jobs: number,
+  lines: ReadonlyMap<string, Lines>,
+): Promise<Matrix> {
   const matrix = new Matrix(service)
   const schedules = schedulesOf(service, share)
   let done = 0
   await inParallel(schedules, jobs, (own) =>
-    withThread({ coverage: files, recordsReach: true }, async (thread) => {
+    withThread({ coverage: [...lines.keys()], recordsReach: true }, async (thread) => {
       for (const schedule of own) {
         const { report, blocks, reach } = await thread.run(schedule, BASELINE_SECONDS)
         if (report.verdict !== 'pass')
@@ -55,8 +76,12 @@ export async function printReach(service: Service, share: number, jobs: number):
       }
     }),
   )
+  return matrix
+}
+
+function printMatrix(service: Service, matrix: Matrix): void {
   console.log(
-    `\nOf ${schedules.length} seeds, this many made each call, and met each event during it:\n\n${matrix.format()}\n`,
+    `\nThis many seeds made each call, and met each event during it:\n\n${matrix.format()}\n`,
   )
   for (const goal of matrix.missed()) console.log(`never reached: ${goal}`)
   const unreached = goalsOf(service).filter((goal) => matrix.count(goal) === 0)
@@ -65,20 +90,25 @@ export async function printReach(service: Service, share: number, jobs: number):
     if (goals.length > 0)
       console.log(`excused: ${exception.goals.join(' ')}\n  ${exception.reason}`)
   }
-  printLines(service, lines)
 }
 
 const notRun = (offsets: readonly number[], blocks: readonly Block[]): number[] =>
   offsets.filter((offset) => countAt(blocks, offset) === 0)
 
-function printLines({ name, code }: Service, lines: ReadonlyMap<string, Lines>): void {
+function printLines(services: readonly Service[], lines: ReadonlyMap<string, Lines>): void {
   console.log('\nNo seed has run these lines:\n')
   for (const [file, { text, missed }] of lines)
     for (const offset of missed.toSorted((a, b) => a - b))
       console.log(`${file}:${lineOf(text, offset)}: ${lineAt(text, offset)}`)
-  console.log()
+  console.log(
+    `\nThese are not counted, because the simulator replaces or lacks them:\n${NOT_SIMULATED.join('\n')}\n`,
+  )
+  for (const service of services) printShares(service, lines)
+}
+
+function printShares({ name, code }: Service, lines: ReadonlyMap<string, Lines>): void {
   for (const [part, paths] of Object.entries(code)) {
-    const own = modulesIn(paths).map((file) => lines.get(file) as Lines)
+    const own = simulatedModules(paths).map((file) => lines.get(file) as Lines)
     const all = own.reduce((sum, each) => sum + each.all, 0)
     const run = own.reduce((sum, each) => sum - each.missed.length, all)
     console.log(

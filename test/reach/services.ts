@@ -15,6 +15,14 @@ export interface Service {
   readonly code: Readonly<Record<string, readonly string[]>>
 }
 
+/** The code of the services that no seed can run. It speaks HTTP, or is the slow hash of passwords, which the simulator replaces. */
+export const NOT_SIMULATED: readonly string[] = [
+  'src/api/chainfire/auth/hasher.ts',
+  'src/api/iam/oauth/',
+  'src/api/iam/rest/',
+  'src/api/iam/tokens/guarded-fetch.ts',
+]
+
 export const SERVICES: readonly Service[] = [
   {
     name: 'flaredb',

@@ -64,7 +64,7 @@ const wasDeleted = (id: string, beforeUs: number, { history }: RunModel): boolea
 /** Undefined if the model cannot tell. */
 function mayCreate(
   key: wire.CreateCredentialRequest,
-  { scope, origin }: Credential,
+  { scope, origin, actors = [] }: Credential,
   author: Subject,
   { policy, nowMs }: Moment,
 ): boolean | undefined {
@@ -76,10 +76,13 @@ function mayCreate(
   // The bootstrap user's keys lose their rights together with its credential, whatever their own expiry.
   const isBounded = !outlives || key.principal === 'user/bootstrap'
   if (key.principal === nameOf(author.principal))
-    return isBounded && isScopeWithin(key.scope, scope)
+    return actors.length === 0 && isBounded && isScopeWithin(key.scope, scope)
   const model = new AuthorModel(policy, author, nowMs)
   const allows = policy.bindingsOf(principal, nowMs).filter(({ effect }) => effect === 'allow')
   if (!allows.every((binding) => model.holdsBinding(binding))) return false
+  if (model.wouldEscapeGuardrail(principal)) return false
+  // A delegated token counts as a key that expires with it.
+  if (actors.length > 0) return undefined
   if (outlives && origin.session === undefined) return model.mayBind(principal.id) && undefined
   return model.isUnrestricted || undefined
 }

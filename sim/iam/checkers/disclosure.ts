@@ -1,11 +1,21 @@
 /** Checks that no error or decision names a record of a tenant in which the caller has no rights. */
 
+import type { Binding } from '../../../src/core/iam/types.ts'
 import type { Violation } from '../../engine/report.ts'
 import { textOf } from '../workload/history.ts'
 import { intervalOf, type RunModel } from './model.ts'
+import type { PolicyModel } from './policy-model.ts'
 
 /** The ID of a tenant's record begins with its org. */
 const TENANTS_ID = /\b(red|blue|calm)(\/[\w-]+)+/g
+
+/** A binding on the whole system gives no rights in a tenant if its role only names records of the system. */
+function givesRightsTo(id: string, { effect, scope: { org }, role }: Binding, policy: PolicyModel) {
+  if (effect !== 'allow') return false
+  if (org !== undefined) return id.startsWith(`${org}/`)
+  const resources = policy.permissionsOf(role).flatMap((permission) => permission.resources)
+  return resources.some((pattern) => !/^[\w-]+\/[\w-]+$/.test(pattern))
+}
 
 export function checkDisclosure(model: RunModel): Violation[] {
   const { policies } = model
@@ -26,12 +36,7 @@ export function checkDisclosure(model: RunModel): Violation[] {
           ),
         ) &&
         !possible.some((policy) =>
-          policy
-            .bindingsOf(principal, 0)
-            .some(
-              ({ effect, scope: { org } }) =>
-                effect === 'allow' && (org === undefined || name.startsWith(`${org}/`)),
-            ),
+          policy.bindingsOf(principal, 0).some((binding) => givesRightsTo(name, binding, policy)),
         ),
     )
     return secret ? [model.violation('iam.disclosure', attempt, `names ${secret}`)] : []

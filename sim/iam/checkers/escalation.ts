@@ -21,6 +21,7 @@ import {
   nameOf,
   ownerOf,
   type PolicyModel,
+  permits,
 } from './policy-model.ts'
 import { scopeOf } from './policy-records.ts'
 import { type Need, type Subject, verdictFor } from './verdict.ts'
@@ -143,6 +144,15 @@ export function isScopeWithin(inner: string, outer: string): boolean {
   )
 }
 
+/** Returns requests for the data of one project. Each resource has one of the given owners. */
+const sampleRequests = (owners: readonly string[]) =>
+  ['compute:vm:start', 'chainfire:kv:read', 'chainfire:kv:write'].flatMap((action) =>
+    owners.map((owner) => ({
+      action,
+      resource: { kind: 'key', id: 'a/1', org: 'red', project: 'web', owner },
+    })),
+  )
+
 export class AuthorModel {
   readonly #policy: PolicyModel
   readonly #author: Subject
@@ -177,8 +187,29 @@ export class AuthorModel {
     )
   }
 
-  holdsBinding({ role, scope, expiresAt = FOREVER }: Binding): boolean {
+  /** A break-glass binding outranks every restriction, so only another one is its equal. */
+  holdsBinding({ role, scope, expiresAt = FOREVER, breakGlass }: Binding): boolean {
+    if (breakGlass && !this.#bindings.some((each) => each.breakGlass)) return false
     return this.#holds({ permissions: this.#policy.permissionsOf(role), scope, untilMs: expiresAt })
+  }
+
+  /** Tries some requests, and returns whether the account may make one that the author may not, because of a guardrail that the author cannot delete. */
+  wouldEscapeGuardrail(account: PrincipalRef): boolean {
+    const { principal: author } = this.#author
+    const context = { nowMs: this.#nowMs }
+    const topLevel = Math.min(
+      ...this.#bindings.map(({ scope, breakGlass }) => (breakGlass ? -1 : levelOf(scope))),
+    )
+    const lasting = this.#policy.all('guardrail').filter((each) => ownerOf(each) < topLevel)
+    return sampleRequests([author.id, account.id]).some(
+      (request) =>
+        lasting.some(
+          ({ scope, kind, permissions }) =>
+            isInScope(request.resource, scope) &&
+            permits(permissions, { ...request, context, principal: author }, kind === 'deny') ===
+              (kind === 'deny'),
+        ) && this.#policy.decide({ ...request, context, principal: account }) === 'allowed',
+    )
   }
 
   /** Whether the author may now bind any role in the scope of this record. */

@@ -2,11 +2,20 @@
 
 import type * as wire from '../../../src/rpc/proto/iam/v1/token.ts'
 import type { Violation } from '../../engine/report.ts'
-import { type Attempt, exchangeOf, isRefused, settledUs } from '../workload/history.ts'
+import {
+  type Attempt,
+  type ExchangedToken,
+  exchangeOf,
+  isRefused,
+  settledUs,
+  TOKEN_EXCHANGE,
+} from '../workload/history.ts'
 import { isScopeWithin } from './escalation.ts'
 import { intervalOf, type RunModel } from './model.ts'
 import { nameOf } from './policy-model.ts'
+import { scopeOf } from './policy-records.ts'
 import { AUTHENTICATE, ceilingOf, ISSUE_TOKEN, isUsable } from './token-model.ts'
+import { verdictFor } from './verdict.ts'
 
 export function checkLogins(model: RunModel): Violation[] {
   const sessions = new Set([...model.tokens.sessions.values()].map(({ session }) => session))
@@ -25,6 +34,7 @@ export const isRejectedLogin = ({ method, failure }: Attempt): boolean =>
 
 function problemOf(attempt: Attempt, model: RunModel): string | undefined {
   if (attempt.method === 'iam.v1.IamToken/WhoAmI') return identityProblem(attempt, model)
+  if (attempt.method === TOKEN_EXCHANGE) return delegationProblem(attempt, model)
   if (attempt.method !== ISSUE_TOKEN && attempt.method !== AUTHENTICATE) return undefined
   const { request, response } = exchangeOf<wire.IssueTokenRequest, wire.IssueTokenResponse>(attempt)
   if (request.proof?.$case === 'outsideToken')
@@ -57,7 +67,32 @@ function problemOf(attempt: Attempt, model: RunModel): string | undefined {
   return expiresMs > limitMs ? 'issues a token that outlives its credential' : undefined
 }
 
-export const claimsOf = (token: string): { readonly exp: number; readonly jti: string } =>
+/** A delegated token needs two valid credentials and the permission to act for its subject. It names everyone who acts through it. */
+function delegationProblem(attempt: Attempt, model: RunModel): string | undefined {
+  const { tokens, policies } = model
+  const { staleUs } = policies.bounds
+  const interval = intervalOf(attempt)
+  const { request, response } = exchangeOf<ExchangedToken, ExchangedToken>(attempt)
+  const [client, subject] = [tokens.presentedBy(attempt), tokens.credentialOf(request.token)]
+  if (!client || !subject || !response) return 'accepts a credential that was never issued'
+  if (![client, subject].every((each) => tokens.mayBeValid(each, interval, staleUs)))
+    return 'accepts a credential that has expired or was revoked'
+  const actor = { principal: client.principal, ceiling: ceilingOf(client.scope), sourceIp: '' }
+  const { kind, id } = subject.principal
+  const need = { action: 'iam:token:act-for', resource: { kind, id, ...scopeOf(id) } }
+  const isAllowed =
+    nameOf(client.principal) === nameOf(subject.principal) ||
+    policies.some(interval, staleUs, (moment) => verdictFor(actor, need, moment) !== 'deny')
+  if (!isAllowed) return 'is allowed without iam:token:act-for'
+  const named = JSON.stringify(claimsOf(response.token).act ?? '')
+  const actors = tokens.credentialOf(response.token)?.actors?.map((each) => nameOf(each.principal))
+  const missing = actors?.find((name) => !named.includes(`"${name}"`))
+  return missing && `issues a token that does not name its actor ${missing}`
+}
+
+export const claimsOf = (
+  token: string,
+): { readonly exp: number; readonly jti: string; readonly act?: unknown } =>
   JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())
 
 /** A genuine ID token must be accepted exactly while its issuer is registered. */

@@ -178,6 +178,11 @@ export class PolicyModel {
     return record !== undefined && !record.deleted && !('disabled' in record && record.disabled)
   }
 
+  /** A disabled account exists, and a deleted one does not. */
+  exists({ kind, id }: PrincipalRef): boolean {
+    return kind === 'federated' || this.get(kind, id)?.deleted === false
+  }
+
   permissionsOf(role: string): readonly Permission[] {
     const actions = BUILT_IN[role]
     return actions ? [{ actions, resources: ['*'] }] : (this.get('role', role)?.permissions ?? [])

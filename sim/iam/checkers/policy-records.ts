@@ -51,7 +51,7 @@ export function isValidRecord({ of, record }: PolicyRecord, policy: PolicyModel)
       const above = policy.withGroups({ kind: 'group', id: record.id })
       return record.members.every(
         (member) =>
-          (old.includes(nameOf(member)) || policy.isActive(member)) &&
+          (old.includes(nameOf(member)) || policy.exists(member)) &&
           isVisible(member, record.id) &&
           !above.has(nameOf(member)),
       )
@@ -63,7 +63,7 @@ export function isValidRecord({ of, record }: PolicyRecord, policy: PolicyModel)
     case 'binding':
       return (
         hasValidScope(record, policy) &&
-        policy.isActive(record.principal) &&
+        policy.exists(record.principal) &&
         isVisible(record.principal, record.id) &&
         policy.permissionsOf(record.role).length > 0 &&
         record.id.startsWith(prefixOf(record.role)) &&

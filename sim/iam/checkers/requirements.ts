@@ -8,6 +8,7 @@ import type * as kv from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import type { WatchRequest } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
 import type * as iam from '../../../src/rpc/proto/iam/v1/iam.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
+import { TOKEN_EXCHANGE } from '../workload/history.ts'
 import { prefixEnd } from './policy-model.ts'
 import { scopeOf } from './policy-records.ts'
 import type { Need } from './verdict.ts'
@@ -245,6 +246,7 @@ export const UNAUTHENTICATED_METHODS: ReadonlySet<string> = new Set([
   'plasma.v1.Membership/CheckRemoval',
   'iam.v1.IamToken/IssueToken',
   'iam.v1.IamToken/RevokeToken',
+  TOKEN_EXCHANGE,
 ])
 
 const RULES = new Map<string, Rule>(

@@ -11,10 +11,12 @@ import type {
 import type * as wire from '../../../src/rpc/proto/iam/v1/token.ts'
 import {
   type Attempt,
+  type ExchangedToken,
   exchangeOf,
   type IamHistory,
   isRefused,
   settledUs,
+  TOKEN_EXCHANGE,
 } from '../workload/history.ts'
 import type { Interval, PolicyHistory } from './policy-history.ts'
 import { nameOf, type PolicyModel } from './policy-model.ts'
@@ -47,6 +49,8 @@ export interface Credential {
   readonly origin: Origin
   /** The text of an access token. */
   readonly token?: string
+  /** For a delegated token: everyone who acts through it, each with the exchange that made it an actor. */
+  readonly actors?: readonly { readonly principal: PrincipalRef; readonly created: Attempt }[]
 }
 
 export function principalNamed(name: string): PrincipalRef {
@@ -77,6 +81,18 @@ const endBy = (attempt: Attempt): End[] =>
 const possibleEndBy = (attempt: Attempt): End[] =>
   endBy(attempt).map((end) => ({ ...end, toUs: Infinity }))
 
+/** A delegated token ends when all credentials of one of its actors are revoked. Removing an issuer does that to its users. */
+function endsThroughActors(attempt: Attempt, { actors = [] }: Credential): End[] {
+  const request = (attempt.sent[0]?.body ?? {}) as { id?: string; principal?: string }
+  return actors.flatMap(({ principal, created }) => {
+    const isRevoked = attempt.method.endsWith('/RevokeAll')
+      ? request.principal === nameOf(principal)
+      : attempt.method.endsWith('/DeleteIssuer') && principal.id.startsWith(`${request.id}#`)
+    if (!isRevoked) return []
+    return created.returnUs < attempt.invokeUs ? endBy(attempt) : possibleEndBy(attempt)
+  })
+}
+
 export class TokenModel {
   /** By each of their refresh tokens. */
   readonly sessions = new Map<
@@ -105,6 +121,7 @@ export class TokenModel {
     for (const attempt of history.attempts) {
       if (attempt.method === CREATE_CREDENTIAL) this.#learnKey(attempt)
       else if (attempt.method === ISSUE_TOKEN) this.#learnGrant(attempt)
+      else if (attempt.method === TOKEN_EXCHANGE) this.#learnDelegation(attempt)
       else if (attempt.method === AUTHENTICATE) {
         const { response } = exchangeOf<unknown, AuthenticateResponse>(attempt)
         const proof = this.presentedBy(attempt)
@@ -131,11 +148,19 @@ export class TokenModel {
     return signed && 'keyId' in signed ? this.#keyPairs.get(signed.keyId) : undefined
   }
 
+  /** Returns the credential with this text, unless that was never issued. */
+  credentialOf(text: string): Credential | undefined {
+    return this.#secrets.get(text)
+  }
+
   /** Whether a node whose records lag by `staleUs` may accept the credential, provided that its principal is active. */
   mayBeValid(credential: Credential, interval: Interval, staleUs: number): boolean {
     return (
       this.#policies.clockRange(interval)[0] < credential.origin.expiresMs &&
-      this.endsOf(credential).every(({ toUs }) => toUs + staleUs > interval.fromUs)
+      this.endsOf(credential).every(({ toUs }) => toUs + staleUs > interval.fromUs) &&
+      (credential.actors ?? []).every(({ principal }) =>
+        this.#policies.during(interval, staleUs).some((policy) => policy.isActive(principal)),
+      )
     )
   }
 
@@ -146,19 +171,26 @@ export class TokenModel {
 
   /** Whether a node may reject the credential. It may not do so because it has yet to hear of it. */
   mayBeInvalid(credential: Credential, interval: Interval, staleUs: number): boolean {
-    const { principal, origin } = credential
+    const { origin, actors = [] } = credential
     const fromUs = Math.max(interval.fromUs - staleUs, origin.created?.invokeUs ?? -Infinity)
     return (
       this.#policies.clockRange(interval)[1] >= origin.expiresMs ||
       this.endsOf(credential).some((end) => end.fromUs <= interval.toUs) ||
-      this.#policies.during({ ...interval, fromUs }).some((policy) => !isUsable(principal, policy))
+      this.#policies
+        .during({ ...interval, fromUs })
+        .some(
+          (policy) => ![credential, ...actors].every((each) => isUsable(each.principal, policy)),
+        )
     )
   }
 
   endsOf(credential: Credential): readonly End[] {
     const ends =
       this.#ends.get(credential) ??
-      this.#revocations.flatMap((each) => this.#endsBy(each, credential))
+      this.#revocations.flatMap((each) => [
+        ...this.#endsBy(each, credential),
+        ...endsThroughActors(each, credential),
+      ])
     this.#ends.set(credential, ends)
     return [...ends, ...(credential.origin.session?.reuses() ?? [])]
   }
@@ -230,6 +262,16 @@ export class TokenModel {
     const { session } = proof.origin
     if (session && refreshToken !== '')
       this.sessions.set(refreshToken, { session, credential: proof })
+  }
+
+  #learnDelegation(created: Attempt): void {
+    const { request, response } = exchangeOf<ExchangedToken, ExchangedToken>(created)
+    const [client, subject] = [this.presentedBy(created), this.#secrets.get(request.token)]
+    if (!client || !subject || !response) return
+    const isOwn = nameOf(client.principal) === nameOf(subject.principal)
+    const added = isOwn ? [] : [{ principal: client.principal, created }, ...(client.actors ?? [])]
+    const actors = [...added, ...(subject.actors ?? [])]
+    this.#secrets.set(response.token, { ...subject, token: response.token, actors })
   }
 
   #beginSession(

@@ -5,7 +5,7 @@ import type { IssueTokenRequest } from '../../../src/client/iam/tokens.ts'
 import { nameOf } from '../checkers/policy-model.ts'
 import { outcomeOf } from './connection.ts'
 import { idToken } from './issuer.ts'
-import { ACCOUNTS, FEDERATED, ROOT } from './names.ts'
+import { ACCOUNTS, ADA, BOB, CI, FEDERATED, ROOT } from './names.ts'
 import { type Context, type Operations, oneIn } from './operation.ts'
 import { damaged, NO_SECRET, type Secret } from './wallet.ts'
 
@@ -30,8 +30,8 @@ async function replaceKey(context: Context): Promise<void> {
 }
 
 const anyPrincipal = ({ random, secret }: Context): string =>
-  oneIn(random, 25)
-    ? random.pick(['user/unknown', 'group/staff', 'ada', ''])
+  oneIn(random, 16)
+    ? random.pick(['user/unknown', 'user/bootstrap', 'user/bootstrap', 'group/staff', 'ada', ''])
     : random.pick([secret.principal, nameOf(random.pick(ACCOUNTS))])
 
 async function createCredential(context: Context): Promise<void> {
@@ -68,6 +68,23 @@ export const exchange = (
   context: Context,
   { text, principal } = context.secret,
 ): Promise<unknown> => issue(context, { $case: 'secret', value: text }, principal)
+
+/** One account acts for another, which may in turn act for a third. Random changes later disable or revoke some of the actors. */
+async function delegate(context: Context): Promise<void> {
+  const { random, wallet, connect } = context
+  let actor = random.pick([context.secret, wallet.of(nameOf(ADA)) ?? wallet.root])
+  for (const account of [random.pick([BOB, BOB, ...ACCOUNTS]), CI]) {
+    const { text: value, principal } = wallet.of(nameOf(account)) ?? context.secret
+    const grant = await connect(NO_SECRET).tokens.issue({
+      proof: { $case: 'secret', value },
+      scope: '',
+    })
+    const delegated = await context.delegate(actor, { text: grant.accessToken, principal })
+    if (delegated === undefined) return
+    wallet.add(delegated)
+    actor = delegated
+  }
+}
 
 async function assert(context: Context): Promise<unknown> {
   const { random, wallet, history } = context
@@ -191,6 +208,7 @@ export const CREDENTIAL_OPERATIONS: Operations = {
   createCredential: [4, createCredential],
   listCredentials: [1, (context) => context.connect().tokens.credentials(anyPrincipal(context))],
   exchange: [4, exchange],
+  delegate: [1, delegate],
   assert: [1, assert],
   logIn: [1, logIn],
   refresh: [4, refresh],

@@ -42,6 +42,14 @@ export interface Attempt<Request = unknown, Response = unknown> {
   failure: Failure | undefined
 }
 
+/** The `method` of a successful token exchange, which is no gRPC call. Its credential is the actor's. */
+export const TOKEN_EXCHANGE = 'oauth/TokenExchange'
+
+/** The request and the response of a token exchange each have one access token. */
+export interface ExchangedToken {
+  readonly token: string
+}
+
 /** The failure of a stream that was still open when its client closed it. */
 export const CLOSED_BY_CLIENT: Failure = { code: 'CANCELLED', text: 'closed', outcome: 'unknown' }
 

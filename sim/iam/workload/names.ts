@@ -9,9 +9,11 @@ export const ROOT = user('root')
 export const ADA = user('ada')
 export const BOB = user('red/bob')
 const CY = user('blue/cy')
-const CI = { kind: 'service-account', id: 'red/web/ci' } as const
+export const CI = { kind: 'service-account', id: 'red/web/ci' } as const
 const ROBOT = { kind: 'service-account', id: 'robot' } as const
-export const ACCOUNTS = [ROOT, ADA, BOB, CY, CI, ROBOT] as const
+/** At first, this user may only change the group `staff`, and has no rights in any tenant. */
+export const HR = user('hr')
+export const ACCOUNTS = [ROOT, ADA, BOB, CY, CI, ROBOT, HR] as const
 /** The users of the external issuer `corp`. */
 export const FEDERATED = ['corp#eve', 'corp#Eve'].map((id) => ({ kind: 'federated', id }) as const)
 /** It has an org of its own, and makes so few calls that it stays within its share of the audit log. */
@@ -103,6 +105,16 @@ export const INITIAL_RECORDS: readonly PolicyRecord[] = [
       record: { id, title: '', permissions: [{ actions, resources: ['*'] }] },
     } as const
   }),
+  {
+    of: 'role',
+    record: {
+      id: 'staff-manager',
+      title: '',
+      permissions: [{ actions: ['iam:group:update'], resources: ['group/staff'] }],
+    },
+  },
+  binding('hr', HR, 'staff-manager'),
+  binding('red/web/staff', { kind: 'group', id: 'staff' }, 'ProjectViewer'),
   binding('red/admin', ADA, 'OrgAdmin'),
   binding('red/web/admin', BOB, 'ProjectAdmin'),
   binding('blue/admin', CY, 'OrgAdmin'),

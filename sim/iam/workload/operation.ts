@@ -7,6 +7,13 @@ import type { IamHistory } from './history.ts'
 import type { RandomPolicy } from './random-policy.ts'
 import type { Secret, Wallet } from './wallet.ts'
 
+/** Exchanges an access token for one that names the owner of `secret` as its actor. Resolves to undefined if that fails. */
+export type TokenExchange = (request: {
+  readonly client: string
+  readonly secret: string
+  readonly subjectToken: string
+}) => Promise<string | undefined>
+
 export interface Context {
   readonly random: RandomStream
   readonly history: IamHistory
@@ -24,6 +31,8 @@ export interface Context {
   readonly leases: bigint[]
   /** Returns a client that presents the credential, by default `secret`. It is closed when the operation ends. */
   connect(secret?: Secret): Connection
+  /** Gets a delegated token, with which the owner of `actor` acts for the subject of an access token. Resolves to undefined if that fails. */
+  delegate(actor: Secret, subject: Secret): Promise<Secret | undefined>
   /** Returns a number that no other operation gets. */
   unique(): number
 }

@@ -11,7 +11,7 @@ import { policyRecordOf, wireRecord } from '../../../src/formats/iam/records.ts'
 import type * as wire from '../../../src/rpc/proto/iam/v1/iam.ts'
 import { nameOf } from '../checkers/policy-model.ts'
 import { type Connection, outcomeOf } from './connection.ts'
-import { ADA, BOB, INITIAL_RECORDS, ROOT_BINDING } from './names.ts'
+import { ACCOUNTS, ADA, BOB, HR, INITIAL_RECORDS, ROOT_BINDING } from './names.ts'
 import { type Context, type Operations, oneIn, some } from './operation.ts'
 import { wireQuestion } from './query-operations.ts'
 import type { Secret } from './wallet.ts'
@@ -100,6 +100,14 @@ function repair(context: Context): Promise<void> {
   const record = random.pick(INITIAL_RECORDS.filter(({ record }) => !record.id.startsWith('calm')))
   const type = records.has(keyOf(record)) ? 'update' : 'create'
   return change(context, wallet.root, [{ type, record, revision: 0 }])
+}
+
+/** The manager of a group changes its members, without any rights in the tenants that have bound roles to it. */
+function manageStaff(context: Context): Promise<void> {
+  const { random, wallet, secret } = context
+  const record = { id: 'staff', title: '', deleted: false, members: random.subset(ACCOUNTS) }
+  const update = { type: 'update', record: { of: 'group', record }, revision: 0 } as const
+  return change(context, wallet.of(nameOf(HR)) ?? secret, [update])
 }
 
 /** Records a simulated change, with the decisions before and after it. */
@@ -251,6 +259,7 @@ async function overrule(context: Context): Promise<void> {
 }
 
 export const POLICY_OPERATIONS: Operations = {
+  manageStaff: [0.3, manageStaff],
   change: [
     8,
     (context) =>

@@ -239,7 +239,7 @@ export class RandomPolicy {
             id: named(`${prefix}g`),
             scope: this.#scope(prefix),
             kind: this.#oneIn(4) ? 'ceiling' : 'deny',
-            permissions,
+            permissions: this.#oneIn(4) ? [this.#personalPermission()] : permissions,
             ...forged,
           },
         }
@@ -292,6 +292,16 @@ export class RandomPolicy {
       resources: patterns(RESOURCE_PATTERNS, [['vm'], ['vm/'], ['vm/*a']]),
       ...(this.#oneIn(3) && { condition: this.#condition(mayBeMalformed) }),
     }
+  }
+
+  /** Returns a permission that depends on who asks. In a guardrail, it restricts a grantor and a grantee differently. */
+  #personalPermission(): Permission {
+    const test = this.#random.pick<Condition>([
+      { key: 'resource.owner', is: 'string-equals', of: [variable('principal.id')] },
+      { key: 'principal.kind', is: 'string-equals', of: ['user'] },
+    ])
+    const actions = [this.#random.pick(['compute:*', 'chainfire:kv:read'])]
+    return { actions, resources: ['*'], condition: this.#oneIn(2) ? test : { not: test } }
   }
 
   #condition(mayBeMalformed: boolean): Condition {

@@ -14,11 +14,11 @@ import type { RandomStream } from '../../engine/world/random.ts'
 import { nameOf } from '../checkers/policy-model.ts'
 import { Connection, outcomeOf } from './connection.ts'
 import { createKey, exchange, refresh } from './credential-operations.ts'
-import { IamHistory } from './history.ts'
+import { IamHistory, TOKEN_EXCHANGE } from './history.ts'
 import { issuerAt } from './issuer.ts'
 import { generateMix } from './mix.ts'
 import { ACCOUNTS, AREAS, INITIAL_RECORDS, QUIET, ROOT, ROOT_BINDING } from './names.ts'
-import { type Context, type Operation, oneIn } from './operation.ts'
+import { type Context, type Operation, oneIn, type TokenExchange } from './operation.ts'
 import { change } from './policy-operations.ts'
 import { RandomPolicy } from './random-policy.ts'
 import { bytesOf } from './targets.ts'
@@ -33,6 +33,8 @@ export interface IamWorkloadOptions
   readonly addresses: readonly string[]
   /** Where the nodes can fetch the documents of `issuer.ts`. */
   readonly issuerUrl: string
+  /** Without this, the workload has no delegated tokens. */
+  readonly exchangeToken?: TokenExchange
   /** Returns false once the workload is over. */
   takeOperation(): boolean
   isIdle(): boolean
@@ -223,6 +225,7 @@ export class IamWorkload {
         ...{ ...this.#shared, history: this.history, random, nowMs, secret, connect },
         policy: new RandomPolicy(random, nowMs),
         issuer: issuerAt(this.#options.issuerUrl),
+        delegate: (actor, subject) => this.#delegate(client, actor, subject),
         unique: () => ++this.#counter,
       }),
     )
@@ -232,6 +235,22 @@ export class IamWorkload {
         if (failure?.code === 'UNAUTHENTICATED') wallet.retire(({ text }) => text === credential)
     }
     return result
+  }
+
+  /** Only a successful exchange enters the history, because a failed one creates nothing that a client could use. */
+  async #delegate(client: string, actor: Secret, subject: Secret): Promise<Secret | undefined> {
+    const invokeUs = this.#host.nowUs
+    const request = { client, secret: actor.text, subjectToken: subject.text }
+    const token = await this.#options.exchangeToken?.(request)
+    if (token === undefined) return undefined
+    const returnUs = this.#host.nowUs
+    this.history.attempts.push({
+      ...{ client, address: '', node: undefined, method: TOKEN_EXCHANGE, credential: actor.text },
+      ...{ isStream: false, invokeUs, returnUs, failure: undefined },
+      sent: [{ atUs: invokeUs, body: { token: subject.text } }],
+      received: [{ atUs: returnUs, body: { token } }],
+    })
+    return { text: token, principal: subject.principal }
   }
 
   /** The client begins at a random endpoint, and presents its credential in any of the ways that the library has. */

@@ -308,10 +308,12 @@ export function missingKeys(
 
 const isPrincipalTest = ({ key }: ConditionTest): boolean => key.startsWith('principal.')
 
+/** Whether the result can depend on who asks, through a test's key or through a variable. */
 export function testsPrincipal(condition: Condition): boolean {
   if ('all' in condition) return condition.all.some(testsPrincipal)
   if ('any' in condition) return condition.any.some(testsPrincipal)
-  return 'not' in condition ? testsPrincipal(condition.not) : isPrincipalTest(condition)
+  if ('not' in condition) return testsPrincipal(condition.not)
+  return isPrincipalTest(condition) || JSON.stringify(condition.of).includes('${principal.')
 }
 
 /** `true` or `false` if that is the result for every request of the principal, at any time; otherwise `unknown`. */

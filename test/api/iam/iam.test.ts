@@ -272,7 +272,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     )
     const wrong = changeOf(createOp(binding('acme/x', user('nobody'), 'OrgMember', ACME)))
     await assert.rejects(root?.iam.change(wrong) as Promise<unknown>, {
-      message: 'iam: invalid: operations[0].principal: user nobody does not exist or is disabled',
+      message: 'iam: invalid: operations[0].principal: user nobody does not exist',
     })
     await assert.rejects(
       eve?.iam.change(wrong) as Promise<unknown>,

@@ -86,7 +86,7 @@ const ASSERTION_TYPE = 'urn:ietf:params:oauth:client-assertion-type:jwt-bearer'
  * same `OAuthError`. A failure is audited under `action`.
  */
 export async function authenticateClient(
-  { headers: { authorization = '' } }: IncomingMessage,
+  authorization: string,
   form: Form,
   service: AuditedTokenService,
   action: TokenEvent['action'],

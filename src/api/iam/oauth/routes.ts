@@ -85,32 +85,46 @@ export const GRANTS: Readonly<Record<string, GrantHandler>> = {
 
 const scopeParam = (form: Form): string => form.get('scope') ?? ''
 
+/** Who has sent a form. `authorization` is the HTTP header of that name, or empty. */
+interface Sender {
+  readonly address: string | undefined
+  readonly authorization: string
+}
+
+/** Handles a form that was sent to the token endpoint. Rejects with `OAuthError`. */
+export async function requestToken(
+  tokens: TokenComponents,
+  form: Form,
+  { address, authorization }: Sender,
+): Promise<TokenGrant> {
+  const name = requireParam(form, 'grant_type')
+  const grant = Object.hasOwn(GRANTS, name) ? GRANTS[name] : undefined
+  if (grant === undefined) {
+    const known = Object.keys(GRANTS).join(', ')
+    throw new OAuthError('unsupported_grant_type', `grant_type must be one of ${known}`)
+  }
+  const service = tokens.serviceFor(address)
+  return await grant(form, { service }, (action) =>
+    authenticateClient(authorization, form, service, action),
+  )
+}
+
 export const oauthRoutes = (tokens: TokenComponents): HttpRoutes => ({
   '/.well-known/oauth-authorization-server': onlyMethod('GET', async ({ request }) => ({
     ...json(200, metadata(tokens.issuer, request)),
     headers: PRIVATE_HEADERS,
   })),
   '/oauth/jwks': onlyMethod('GET', async () => keySet(tokens)),
-  '/oauth/token': endpoint(async (form, request) => {
-    const name = requireParam(form, 'grant_type')
-    const grant = Object.hasOwn(GRANTS, name) ? GRANTS[name] : undefined
-    if (grant === undefined) {
-      const known = Object.keys(GRANTS).join(', ')
-      throw new OAuthError('unsupported_grant_type', `grant_type must be one of ${known}`)
-    }
-    const service = tokens.serviceFor(request.socket.remoteAddress)
-    const context = { service }
-    return tokenResponse(
-      await grant(form, context, (action) => authenticateClient(request, form, service, action)),
-    )
-  }),
-  '/oauth/revoke': endpoint(async (form, { socket }) => {
-    unwrap(await tokens.serviceFor(socket.remoteAddress).revoke(requireParam(form, 'token')))
+  '/oauth/token': endpoint(async (form, sender) =>
+    tokenResponse(await requestToken(tokens, form, sender)),
+  ),
+  '/oauth/revoke': endpoint(async (form, { address }) => {
+    unwrap(await tokens.serviceFor(address).revoke(requireParam(form, 'token')))
     return {}
   }),
-  '/oauth/introspect': endpoint(async (form, request) => {
-    const service = tokens.serviceFor(request.socket.remoteAddress)
-    const client = await authenticateClient(request, form, service, 'iam:token:introspect')
+  '/oauth/introspect': endpoint(async (form, { address, authorization }) => {
+    const service = tokens.serviceFor(address)
+    const client = await authenticateClient(authorization, form, service, 'iam:token:introspect')
     const claims = unwrap(await tokens.service.introspect(client, requireParam(form, 'token')))
     return claims === undefined
       ? { active: false }
@@ -118,11 +132,13 @@ export const oauthRoutes = (tokens: TokenComponents): HttpRoutes => ({
   }),
 })
 
-function endpoint(handle: (form: Form, request: IncomingMessage) => Promise<object>): HttpHandler {
+function endpoint(handle: (form: Form, sender: Sender) => Promise<object>): HttpHandler {
   return onlyMethod('POST', async ({ request }) => {
+    const { socket, headers } = request
+    const sender = { address: socket.remoteAddress, authorization: headers.authorization ?? '' }
     try {
       return {
-        ...json(200, await handle(await readForm(request), request)),
+        ...json(200, await handle(await readForm(request), sender)),
         headers: PRIVATE_HEADERS,
       }
     } catch (error) {

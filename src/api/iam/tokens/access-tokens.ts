@@ -11,6 +11,7 @@ import {
   parseSubject,
   streamEndMs,
   subjectOf,
+  subjectsOf,
 } from '../../../core/iam/token/claims.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import {
@@ -130,11 +131,10 @@ export class TokenVerifier {
   /** Returns undefined for an invalid token. Without `audience`, any audience is accepted. */
   async verify(token: string, audience?: string): Promise<AccessClaims | undefined> {
     const claims = await this.#verifySignature(token, { audience })
-    const principal = claims && parseSubject(claims.sub)
-    if (claims === undefined || principal === undefined) return undefined
-    return (await isActiveNow(this.#deps, principal)) && this.isStillValid(claims)
-      ? claims
-      : undefined
+    if (claims === undefined) return undefined
+    // An account may have just been created or enabled on another node.
+    if (!this.#areActive(claims)) await this.#deps.catchUp()
+    return this.isStillValid(claims) ? claims : undefined
   }
 
   /**
@@ -166,11 +166,18 @@ export class TokenVerifier {
 
   #isValid(claims: AccessClaims, endMs: number): boolean {
     const { cache, policy, clock } = this.#deps
-    const principal = parseSubject(claims.sub)
     // A stale cache could be missing revocations.
     if (!policy.isFresh) return false
-    if (clock.wallMs() >= endMs || principal === undefined) return false
-    return policy.isActive(principal) && !isTokenRevoked(cache, claims)
+    return clock.wallMs() < endMs && this.#areActive(claims) && !isTokenRevoked(cache, claims)
+  }
+
+  /** Disabling or deleting an account also blocks the tokens with which it acts for others. */
+  #areActive({ sub, act }: AccessClaims): boolean {
+    const isActive = (subject: string): boolean => {
+      const principal = parseSubject(subject)
+      return principal !== undefined && this.#deps.policy.isActive(principal)
+    }
+    return isActive(sub) && subjectsOf(act).every(isActive)
   }
 
   async #verifySignature(

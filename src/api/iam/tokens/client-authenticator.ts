@@ -92,7 +92,7 @@ export class ClientAuthenticator {
     if (!policy.isFresh) return STALE_POLICY
     const caller = await authenticator.authenticateSecret(secret)
     if (caller instanceof Status) return this.#reject()
-    const { principal, ceiling = [], expiresMs } = caller
+    const { principal, ceiling = [], expiresMs, isDelegated } = caller
     const isOwner = id === undefined || id === subjectOf(principal) || id === principal.id
     if (!isOwner) return this.#reject()
     return success({
@@ -101,6 +101,7 @@ export class ClientAuthenticator {
       session: parseApiKey(secret)?.id,
       expiresMs,
       token: looksLikeJwt(secret) ? secret : undefined,
+      isDelegated,
     })
   }
 

@@ -28,6 +28,8 @@ export interface OAuthClient extends ScopedPrincipal {
   readonly expiresMs: number
   /** The access token that the client authenticated with, if any. */
   readonly token: string | undefined
+  /** True if that token names another principal as its actor. */
+  readonly isDelegated?: boolean | undefined
 }
 
 export interface TokenGrant {
@@ -118,6 +120,8 @@ export class TokenService {
       return policy.isCutOff ? STALE_POLICY : INVALID_SUBJECT_TOKEN
     const self = subjectOf(client.principal)
     const actor = self === claims.sub ? undefined : self
+    // The new token would not name the client's own actor, and would survive that actor's revocation.
+    if (actor !== undefined && client.isDelegated) return DELEGATED_CLIENT
     const { kind, id } = principal
     if (actor !== undefined && !(await this.#isAllowed(client, ACT_FOR, { kind, id })))
       return policy.isCutOff ? STALE_POLICY : DELEGATION_DENIED
@@ -229,6 +233,10 @@ function catchInvalidScope<T>(read: () => Outcome<T>): Outcome<T> {
   }
 }
 
+const DELEGATED_CLIENT = failure(
+  'denied',
+  "a delegated token cannot act for a further principal; authenticate with the actor's own credential",
+)
 const SCOPE_TOO_WIDE = failure(
   'invalid',
   'the requested scope exceeds that of the credential',

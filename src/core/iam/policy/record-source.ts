@@ -19,6 +19,10 @@ export function isActive(records: RecordSource, { kind, id }: PrincipalRef): boo
   return account !== undefined && !account.disabled && !account.deleted
 }
 
+/** Whether the principal is active, or could be enabled again. */
+export const exists = (records: RecordSource, { kind, id }: PrincipalRef): boolean =>
+  kind === 'federated' || records.get(kind, id)?.deleted === false
+
 /** Returns a test for membership in a list, which takes constant time. */
 export function isAmong(principals: readonly PrincipalRef[]): (other: PrincipalRef) => boolean {
   const names = new Set(principals.map(({ kind, id }) => `${kind}/${id}`))

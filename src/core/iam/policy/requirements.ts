@@ -5,7 +5,7 @@
 
 import { ResourcePattern } from '../pattern.ts'
 import { parseId } from '../resource-id.ts'
-import { levelOf, ownerLevel, type Restriction } from '../restrictions.ts'
+import { grantLevel, levelOf, ownerLevel, type Restriction } from '../restrictions.ts'
 import { compilePermission, overlaps } from '../rules.ts'
 import type { Binding, Ownership, PrincipalRef, Scope } from '../types.ts'
 import {
@@ -53,9 +53,13 @@ export function requirementsOf(
       ]
     }
     case 'group':
-      return forGroup(oldRecord(kind), newRecord(kind), context)
+      return hideTenants(kind, record.id, forGroup(oldRecord(kind), newRecord(kind), context))
     case 'role':
-      return forRole(record.id, oldRecord(kind), newRecord(kind), context)
+      return hideTenants(
+        kind,
+        record.id,
+        forRole(record.id, oldRecord(kind), newRecord(kind), context),
+      )
     case 'guardrail': {
       const old = oldRecord(kind)
       return old === undefined ? [] : forRemoval(old, context)
@@ -68,6 +72,20 @@ export function requirementsOf(
     case 'org':
       return []
   }
+}
+
+/**
+ * A group or a role can be bound in the scopes below its own, where its manager may have no rights. The error for such a binding
+ * must not name its scope, its ID or its permissions.
+ */
+function hideTenants(
+  kind: string,
+  id: string,
+  requirements: readonly Requirement[],
+): Requirement[] {
+  const error = `${kind} ${id} is bound in a lower scope, where the change would grant permissions that you do not hold, or would affect a deny that you may not delete; ask a permanent administrator of the ${kind}'s own scope`
+  const level = levelOf(scopeOfId(id))
+  return requirements.map((each) => (levelOf(each.scope) > level ? { ...each, error } : each))
 }
 
 /** For an account, whose bindings may belong to other tenants: the error names none of them. */
@@ -149,6 +167,8 @@ const forGrant = (binding: Binding, context: CheckContext): Requirement => ({
   grantees: granteesOf([binding.principal], context),
   scope: binding.scope,
   untilMs: effectiveExpiry(binding),
+  // Break-glass access overrides the system's restrictions, which no ordinary binding can.
+  ...(binding.breakGlass && { level: grantLevel(binding) }),
 })
 
 /**

@@ -11,7 +11,7 @@ import { parseId } from '../resource-id.ts'
 import { PermissionSet } from '../rules.ts'
 import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
-import { bindingsTo, type Draft, isActive, isAmong, type RecordSource } from './record-source.ts'
+import { bindingsTo, type Draft, exists, isAmong, type RecordSource } from './record-source.ts'
 import {
   type GroupRecord,
   idPrefixOf,
@@ -198,10 +198,11 @@ function checkBinding(binding: Binding, records: RecordSource): void {
     const text = `group ${principal.id} is not visible from the binding's scope`
     checkField(isVisibleFrom(principal.id, scope), 'principal', text)
   }
+  // A disabled account is accepted. Its administrator could otherwise evade a deny, by disabling it for that moment.
   checkField(
-    isActive(records, principal),
+    exists(records, principal),
     'principal',
-    `${principal.kind} ${principal.id} does not exist or is disabled`,
+    `${principal.kind} ${principal.id} does not exist`,
   )
   checkField(
     isBuiltIn(role) || records.get('role', role) !== undefined,
@@ -222,9 +223,9 @@ function checkMembers({ id, members }: GroupRecord, records: RecordSource): void
     const field = `members[${index}]`
     const isForeign = member.kind === 'group' && !isVisibleFrom(member.id, scopeOfId(id))
     checkField(!isForeign, field, `group ${member.id} is not visible from this group's scope`)
-    // Existing members may stay after being disabled or deleted: they hold no permissions.
-    const isAllowed = wasMember(member) || isActive(records, member)
-    checkField(isAllowed, field, `${member.kind} ${member.id} does not exist or is disabled`)
+    // Existing members may stay after being deleted: they hold no permissions.
+    const isAllowed = wasMember(member) || exists(records, member)
+    checkField(isAllowed, field, `${member.kind} ${member.id} does not exist`)
   }
   const childrenOf = (group: string): readonly string[] =>
     groupsAmong(group === id ? members : (records.get('group', group)?.members ?? []))

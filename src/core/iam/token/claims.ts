@@ -123,5 +123,6 @@ export const epochsOf = (
   actor: Actor | undefined,
 ): readonly number[] => [subject, ...subjectsOf(actor)].map((each) => revocations.epochOf(each))
 
-const subjectsOf = (actor: Actor | undefined): readonly string[] =>
+/** Returns all actors of a delegation chain, the current one first. */
+export const subjectsOf = (actor: Actor | undefined): readonly string[] =>
   actor === undefined ? [] : [actor.sub, ...subjectsOf(actor.act)]
