@@ -1,13 +1,14 @@
 /** Generates schedules for the `chainfire` and `maintenance` suites. Each choice has a random stream of its own. */
 
-import { generateSchedule } from '../engine/faults/generate.ts'
+import { generateSchedule, hasMemberChanges } from '../engine/faults/generate.ts'
 import { FAULT_WINDOW_US, generateSlowReads } from '../engine/faults/generate-aimed.ts'
 import { generateCallFaults } from '../engine/faults/generate-calls.ts'
-import type { Schedule, WorkloadSpec } from '../engine/faults/schedule.ts'
+import type { Schedule, Step, WorkloadSpec } from '../engine/faults/schedule.ts'
 import { Randomness } from '../engine/world/random.ts'
 
 const CHAINFIRE_OPERATIONS = 1600
 const MAINTENANCE_OPERATIONS = 800
+const SECOND = 1_000_000
 const QUOTA_BYTES = 4096
 
 const choose = <T>(seed: number, name: string, choices: readonly T[]): T =>
@@ -37,6 +38,18 @@ function generateWithOptions(seed: number, operations: number): Schedule {
   return { ...base, workload, timeline }
 }
 
+/** Cuts one node off from the others for most of the run. Its clients can still reach it, and must leave it by themselves. */
+const isolation = (seed: number): Step => ({
+  atUs: 2 * SECOND,
+  forUs: FAULT_WINDOW_US - 4 * SECOND,
+  fault: {
+    kind: 'partition',
+    from: choose(seed, 'isolated', ['n1', 'n2', 'n3']),
+    to: 'rest',
+    oneWay: false,
+  },
+})
+
 export function generateChainfireSchedule(
   seed: number,
   operations = CHAINFIRE_OPERATIONS,
@@ -47,8 +60,11 @@ export function generateChainfireSchedule(
   const disaster = oneIn(seed, 'disaster', 4) && {
     disaster: choose(seed, 'way-back', ['restore', 'forced-recovery'] as const),
   }
-  if (!oneIn(seed, 'import', 16))
-    return { ...base, workload: { ...base.workload, valueBytes, ...disaster } }
+  if (!oneIn(seed, 'import', 16)) {
+    const isIsolated = !hasMemberChanges(seed) && oneIn(seed, 'isolation', 8)
+    const timeline = isIsolated ? [isolation(seed)] : base.timeline
+    return { ...base, timeline, workload: { ...base.workload, valueBytes, ...disaster } }
+  }
   // An import needs an empty store, and no other client can write until it has ended.
   const { keys, thinkTimeUs } = base.workload
   const workload = { clients: 0, watchers: 0, keys, operations, thinkTimeUs, valueBytes: 0 }

@@ -140,6 +140,7 @@ export class ChainfireSuite implements Suite {
         limits: context.limits,
         keepRevisions: KEEP_REVISIONS,
         mayLackSpace: hasFullDisk || schedule.workload.quotaBytes !== undefined,
+        keptMajority: onlyIsolatesOneNode(schedule),
         isCalm: (fromUs, toUs) => isCalm(schedule, fromUs, toUs),
       }),
       ...this.#others.flatMap((workload) => workload.check()),
@@ -198,6 +199,13 @@ function tightLimits({ workload }: Schedule, random: RandomStream): Partial<Clie
     maxWatchers: random.pick([6, 10]),
     lockWaitBytes: random.pick([30_000, ETCD_LIMITS.lockWaitBytes]),
   }
+}
+
+function onlyIsolatesOneNode({ timeline, cluster }: Schedule): boolean {
+  const [first, ...others] = timeline.map(({ fault }) => fault)
+  const isIsolation =
+    first?.kind === 'partition' && 'from' in first && /^n\d+$/.test(String(first.from))
+  return isIsolation && others.length === 0 && cluster.nodes >= 3
 }
 
 function isCalm({ timeline, workload }: Schedule, fromUs: number, toUs: number): boolean {

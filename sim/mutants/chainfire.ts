@@ -394,6 +394,11 @@ export const CHAINFIRE = [
     edit(QUEUES, 'await this.#withdraw(entry)', ''),
   ),
   mutant(
+    'watch-stays-on-isolated-node',
+    "the client's watch leaves a node that is cut off",
+    edit('client/chainfire/watch.ts', "{ hasleader: 'true' }", '{}'),
+  ),
+  mutant(
     'abandoned-call-withdraws',
     'a canceled call leaves the key to a later call with the same lease',
     edit(

@@ -5,6 +5,15 @@ import { edit, mutant } from './mutant.ts'
 
 export const EVENTUAL = [
   mutant(
+    'quota-misses-other-replicas',
+    "the rows that any replica has accepted count towards an eventual namespace's quota",
+    edit(
+      'actors/flaredb/region/heartbeat.ts',
+      'return isEventual && isLeader',
+      'return false && isLeader',
+    ),
+  ),
+  mutant(
     'future-timestamp-accepted',
     'rows with timestamps beyond the clock skew bound are rejected',
     edit(

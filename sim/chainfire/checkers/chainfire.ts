@@ -18,7 +18,7 @@ import { checkLinearizable } from './linearizability.ts'
 import { checkLocks, type LockHistory, QUEUE_PREFIX } from './locks.ts'
 import { AlarmModel, checkMaintenance, type MaintenanceHistory } from './maintenance.ts'
 import { Revisions } from './revisions.ts'
-import { checkWatches } from './watch.ts'
+import { checkSilence, checkWatches } from './watch.ts'
 
 export interface Histories extends History {
   readonly locks: LockHistory | undefined
@@ -42,6 +42,8 @@ export interface Witness {
   readonly keepRevisions: number
   /** Whether a quota or a full disk may refuse writes. */
   readonly mayLackSpace: boolean
+  /** True if a majority of the nodes was healthy and connected throughout, and no call was disturbed. */
+  readonly keptMajority?: boolean
   /** Whether no fault or change of the leader can have slowed the cluster down during a period. */
   isCalm(fromUs: number, toUs: number): boolean
 }
@@ -73,6 +75,7 @@ export function checkChainfire(histories: Histories, witness: Witness): Violatio
       maxCompaction: (revision, atUs) => models.compactions.atMost(revision, atUs),
       isExcused: models.isExcused,
     }),
+    ...(witness.keptMajority ? checkSilence(watches, models.revisions) : []),
     ...checkLeases(calls, lifetimes),
     ...checkLeaseQueries(calls, models),
     ...checkBackups(backups, models),

@@ -7,8 +7,14 @@
 import type { Event } from '../../../src/core/chainfire/kv/types.ts'
 import { inRange, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
-import type { WatchEvent, WatchRecord, WatchResponse } from '../workload/history.ts'
+import {
+  ANY_NODE,
+  type WatchEvent,
+  type WatchRecord,
+  type WatchResponse,
+} from '../workload/history.ts'
 import { format, sameEvent } from './linearizability.ts'
+import type { Revisions } from './revisions.ts'
 
 interface Models {
   /** Returns the highest compaction revision that a store at `revision` may have at that time. */
@@ -23,6 +29,25 @@ export function checkWatches(
   models: Models = { maxCompaction: (revision) => revision, isExcused: () => false },
 ): Violation[] {
   return watches.flatMap((watch) => new WatchChecker(watch, timeline, models).run())
+}
+
+/** A node takes some election timeouts to find that it has no leader. The client's watch then moves to another node. */
+const MAX_SILENCE_US = 12_000_000
+
+/** Checks that the client's watch does not stay on a node that is cut off. It is valid only while the other nodes can serve. */
+export function checkSilence(watches: readonly WatchRecord[], revisions: Revisions): Violation[] {
+  return watches
+    .filter(({ node }) => node === ANY_NODE)
+    .flatMap(({ client, responses }) =>
+      responses.slice(1).flatMap(({ atUs, response: { events } }, i) => {
+        const sinceUs = atUs - MAX_SILENCE_US
+        const revision = events[0]?.kv.modRevision ?? Infinity
+        const wasSilent = (responses[i]?.atUs as number) < sinceUs
+        if (!wasSilent || revision > revisions.atLeast(sinceUs)) return []
+        const message = `the watch of ${client} was silent for over ${MAX_SILENCE_US / 1e6} s after revision ${revision} was acknowledged`
+        return [{ invariant: 'watch', message, atUs }]
+      }),
+    )
 }
 
 /** Returns the revision up to which the watcher has certainly received every event. */

@@ -198,3 +198,6 @@ export function servedCall(call: Call): ServedCall {
 const mayWrite = (command: Command): boolean =>
   command.op !== 'txn' ||
   [...command.request.success, ...command.request.failure].some(({ op }) => op !== 'range')
+
+/** The `node` of a watch that the client library moves from node to node. */
+export const ANY_NODE = 'any node'

@@ -3,7 +3,7 @@
 import type { WatchCreate } from '../../../src/core/chainfire/watch/types.ts'
 import { watchedUpTo } from '../checkers/watch.ts'
 import { Caller, failureOf } from './caller.ts'
-import type { WatchRecord, WatchResponse } from './history.ts'
+import { ANY_NODE, type WatchRecord, type WatchResponse } from './history.ts'
 import { pairIn } from './messages.ts'
 import { prefixEndOf, watchOf } from './requests.ts'
 import { spanOf, textOrBytes } from './send-typed.ts'
@@ -37,7 +37,7 @@ export async function followWatch(
 }
 
 export function newRecord({ name, context }: Caller, create: WatchCreate): WatchRecord {
-  const record = { client: name, node: 'any node', create, responses: [] }
+  const record = { client: name, node: ANY_NODE, create, responses: [] }
   context.history.watches.push(record)
   return record
 }

@@ -76,11 +76,24 @@ export function* checkAnonymous(
   for (const call of rangeDeletes) yield* checkCount(context, call, counts)
 }
 
-function writersByKey({ bounds }: Context, effects: readonly Effect[]): Map<string, Suspect[]> {
-  // An effect with a value of its own either was found by that value, or was not applied.
+function writersByKey(
+  { bounds, ledger }: Context,
+  effects: readonly Effect[],
+): Map<string, Suspect[]> {
+  // An effect with a value of its own either was found by that value, or was not applied. The exception is an undetermined
+  // transaction whose value was still in a lock when its namespace was dropped.
+  const hasTelltale = ({ call, status, mutations }: Effect): boolean =>
+    mutations.some(
+      ({ namespace, value }) =>
+        value &&
+        !(
+          status === 'unknown' &&
+          mutations.some((other) => other.namespace !== namespace) &&
+          ledger.lossesOf(namespace).some(({ at }) => at > bounds.before(call))
+        ),
+    )
   const open = effects.filter(
-    ({ status, version, mutations }) =>
-      status !== 'refused' && version === undefined && mutations.every(({ value }) => !value),
+    (effect) => effect.status !== 'refused' && effect.version === undefined && !hasTelltale(effect),
   )
   const suspects = open.flatMap(({ call, mutations, status }) =>
     mutations

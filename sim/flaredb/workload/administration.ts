@@ -37,7 +37,7 @@ export async function ask<T>(
 }
 
 /** Resolves to the regions of all namespaces, each namespace's in the order of their keys. */
-async function listRegions(caller: Caller, namespace?: string): Promise<Region[]> {
+export async function listRegions(caller: Caller, namespace?: string): Promise<Region[]> {
   const listed = await ask(caller, 'regions', async () => {
     const regions: Region[] = []
     for await (const region of caller.db.admin.regions(namespace)) regions.push(region)
@@ -210,7 +210,14 @@ export const requestMode = (caller: Caller, namespace: string, mode: Mode) =>
 /** Sets a quota that the namespace exceeds if it has any key, or lifts the quota. */
 export function limitNamespace(caller: Caller, namespace: string, isFull: boolean) {
   const full = caller.choose.toss() ? { maxKeys: 1 } : { maxBytes: 1 }
-  const limit = () =>
-    caller.db.admin.limitNamespace(namespace, isFull ? full : { maxKeys: 0, maxBytes: 0 })
-  return changeNamespace(caller, { namespace, action: 'limit' }, limit)
+  return setQuota(caller, namespace, isFull ? full : { maxKeys: 0, maxBytes: 0 })
 }
+
+export const setQuota = (
+  caller: Caller,
+  namespace: string,
+  quota: { readonly maxKeys?: number; readonly maxBytes?: number },
+) =>
+  changeNamespace(caller, { namespace, action: 'limit' }, () =>
+    caller.db.admin.limitNamespace(namespace, quota),
+  )

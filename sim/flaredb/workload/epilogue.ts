@@ -1,9 +1,19 @@
 /** What a workload does after its faults have been healed. These steps check the promises that hold only for a healthy cluster. */
 
-import { createNamespace, limitNamespace, lookUp, persist, requestMode } from './administration.ts'
+import {
+  ask,
+  createNamespace,
+  limitNamespace,
+  listRegions,
+  lookUp,
+  persist,
+  requestMode,
+  setQuota,
+} from './administration.ts'
 import type { Caller } from './caller.ts'
-import { readEventually } from './eventual.ts'
+import { putEventually, readEventually } from './eventual.ts'
 import { failuresOf, type Mutation } from './history.ts'
+import { bytesOf } from './keys.ts'
 import { scanAll, takeTimestamps } from './reads.ts'
 import { transfer } from './transactions.ts'
 import { writeBatch } from './writes.ts'
@@ -90,6 +100,43 @@ export async function checkQuota(caller: Caller): Promise<string[]> {
   await persist(caller, () => limitNamespace(caller, namespace, false))
   await persist(caller, () => writeBatch(caller, namespace, [put()]))
   return isRefused === 'yes' ? [] : [`${namespace} accepted a put although it was at its quota`]
+}
+
+/** Each of these prefixes gets a region, and so many keys. No region reaches the quota by itself. */
+const QUOTA_PREFIXES = ['b', 'h', 'p']
+const KEYS_PER_PREFIX = 3
+
+/**
+ * Checks that the quota of an eventual namespace counts the keys of all its regions, whichever replica has accepted them. The
+ * namespace must be empty and eventual.
+ */
+export async function checkEventualQuota(caller: Caller, namespace: string): Promise<string[]> {
+  const { history } = caller.shared
+  await persist(caller, async () => {
+    const [only, ...others] = await listRegions(caller, namespace)
+    const split = () => caller.db.admin.split(only?.id ?? 0n, QUOTA_PREFIXES.slice(1).map(bytesOf))
+    if (only !== undefined && others.length === 0) await ask(caller, 'split', split)
+    return others.length > 0
+  })
+  const maxKeys = QUOTA_PREFIXES.length * KEYS_PER_PREFIX
+  await persist(caller, () => setQuota(caller, namespace, { maxKeys }))
+  const put = (key: string) =>
+    persist(caller, async () => {
+      const index = history.calls.length
+      if (await putEventually(caller, namespace, key)) return 'accepted'
+      return (
+        history.calls.slice(index, index + 1).flatMap(failuresOf)[0]?.reason === 'quota' &&
+        'refused'
+      )
+    })
+  for (const prefix of QUOTA_PREFIXES)
+    for (let i = 0; i < KEYS_PER_PREFIX; i++) await put(`${prefix}-quota-${i}`)
+  await caller.sleep(QUOTA_DELAY_US)
+  const outcome = await put('b-quota-excess')
+  await persist(caller, () => limitNamespace(caller, namespace, false))
+  return outcome === 'refused'
+    ? []
+    : [`${namespace} accepted a put although its regions together were at its quota`]
 }
 
 /**

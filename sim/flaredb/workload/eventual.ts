@@ -29,13 +29,27 @@ export function writeEventually(caller: Caller, namespace: string): Promise<unkn
         return { parts: [{ ops: [0] }] }
       },
     )
-  const [value, ttl] = [choose.value(), choose.ttl()]
-  const mutation: Mutation = { namespace, key, action: 'put', value, ...ttl }
-  return caller.call({ ...write, mutations: [mutation] }, async () => ({
-    parts: [
-      { ops: [0], version: await table.put(bytesOf(key), bytesOf(value), { ...ttl, after }) },
-    ],
-  }))
+  return putEventually(caller, namespace, key, after, choose.value(), choose.ttl())
+}
+
+/** Resolves to undefined if the put has failed. */
+export function putEventually(
+  caller: Caller,
+  namespace: string,
+  key: string,
+  after = 0n,
+  value = caller.choose.uniqueText(),
+  ttl: ReturnType<Caller['choose']['ttl']> = {},
+): Promise<unknown> {
+  const mutations: Mutation[] = [{ namespace, key, action: 'put', value, ...ttl }]
+  const put = () =>
+    caller.db.eventual(namespace).put(bytesOf(key), bytesOf(value), { ...ttl, after })
+  return caller.call(
+    { type: 'write', method: 'put', mode: 'eventual', after, mutations },
+    async () => ({
+      parts: [{ ops: [0], version: await put() }],
+    }),
+  )
 }
 
 export function deleteRangeEventually(caller: Caller, namespace: string): Promise<unknown> {

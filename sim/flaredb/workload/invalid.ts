@@ -55,6 +55,8 @@ function invalidRequests(caller: Caller): Record<string, () => Promise<unknown>>
     'a get of too many keys': () => either.getMany(Array.from({ length: 1025 }, () => 'k')),
     'a page above the limit': () => either.page({ limit: 10_241 }),
     'a scan with a long bound': () => either.page({ to: longBound }),
+    // @ts-expect-error A program without types can misspell a bound.
+    'a range delete with a misspelt bound': () => table.deleteRange({ start: 'k' }),
     'a range delete with a long bound': () => table.deleteRange({ from: longBound }),
     'a checksum with a long bound': () => table.checksum({ to: longBound }),
     'a casDelete of version 0': () => table.casDelete(key, 0n),

@@ -18,7 +18,13 @@ import {
 } from './administration.ts'
 import { chooseStyle, Knowledge, type Namespaces } from './arguments.ts'
 import { Caller, type Shared } from './caller.ts'
-import { checkContention, checkQuota, readEverything, settleMode } from './epilogue.ts'
+import {
+  checkContention,
+  checkEventualQuota,
+  checkQuota,
+  readEverything,
+  settleMode,
+} from './epilogue.ts'
 import { type FlareHistory, failuresOf, type Mode } from './history.ts'
 import { FILLER_BYTES, keySpace } from './keys.ts'
 import { makeLargeRequests } from './large-requests.ts'
@@ -213,6 +219,12 @@ export class FlareWorkload {
     ]
     this.#finalTimestamp = await readEverything(caller)
     await persist(caller, async () => this.#tasks.size === 0)
+    const { other } = namespaces
+    if (other === undefined || !this.#background.includes('quotas')) return problems
+    await dropNamespace(caller, other, this.#options.onDrop)
+    await createNamespace(caller, other, 'eventual')
+    problems.push(...(await checkEventualQuota(caller, other)))
+    await settleMode(caller, other, converge)
     return problems
   }
 

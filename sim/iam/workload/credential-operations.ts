@@ -7,6 +7,7 @@ import { outcomeOf } from './connection.ts'
 import { idToken } from './issuer.ts'
 import { ACCOUNTS, ADA, BOB, CI, FEDERATED, ROOT } from './names.ts'
 import { type Context, type Operations, oneIn } from './operation.ts'
+import { change } from './policy-operations.ts'
 import { damaged, NO_SECRET, type Secret } from './wallet.ts'
 
 const NO_KEY = new Uint8Array()
@@ -51,6 +52,21 @@ async function createCredential(context: Context): Promise<void> {
   })
   if (file) wallet.keyFiles.push(file)
   else wallet.add({ text, principal, id })
+}
+
+/** The system restricts everyone by who they are. A tenant's administrator then creates a key for another account of the tenant. */
+async function switchAccount(context: Context): Promise<void> {
+  const { random, wallet, policy, records } = context
+  const type = records.has('guardrail/g') ? 'update' : 'create'
+  const record = {
+    id: 'g',
+    scope: {},
+    kind: 'deny',
+    permissions: [policy.personalPermission()],
+  } as const
+  await change(context, wallet.root, [{ type, record: { of: 'guardrail', record }, revision: 0 }])
+  const author = wallet.of(nameOf(ADA)) ?? context.secret
+  wallet.add(await createKey(context, author, nameOf(random.pick([BOB, CI]))))
 }
 
 /** Keeps the access token, and returns the refresh token. */
@@ -206,6 +222,7 @@ async function administerIssuers(context: Context): Promise<unknown> {
 export const CREDENTIAL_OPERATIONS: Operations = {
   replaceKey: [3, replaceKey],
   createCredential: [4, createCredential],
+  switchAccount: [0.2, switchAccount],
   listCredentials: [1, (context) => context.connect().tokens.credentials(anyPrincipal(context))],
   exchange: [4, exchange],
   delegate: [1, delegate],

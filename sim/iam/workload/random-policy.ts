@@ -239,7 +239,7 @@ export class RandomPolicy {
             id: named(`${prefix}g`),
             scope: this.#scope(prefix),
             kind: this.#oneIn(4) ? 'ceiling' : 'deny',
-            permissions: this.#oneIn(4) ? [this.#personalPermission()] : permissions,
+            permissions: this.#oneIn(4) ? [this.personalPermission()] : permissions,
             ...forged,
           },
         }
@@ -295,7 +295,7 @@ export class RandomPolicy {
   }
 
   /** Returns a permission that depends on who asks. In a guardrail, it restricts a grantor and a grantee differently. */
-  #personalPermission(): Permission {
+  personalPermission(): Permission {
     const test = this.#random.pick<Condition>([
       { key: 'resource.owner', is: 'string-equals', of: [variable('principal.id')] },
       { key: 'principal.kind', is: 'string-equals', of: ['user'] },

@@ -36,6 +36,7 @@ export function addKeyCommands(flare: Command): void {
     .option('--prefix <prefix>', 'select keys with this prefix')
     .option('--from <key>', 'start of the range (inclusive)')
     .option('--to <key>', 'end of the range (exclusive)')
+    .option('--all', 'delete every key of the namespace')
     .action(withSession(del))
   flare
     .command('cas')
@@ -78,10 +79,15 @@ async function get({ keyspace, out, options }: Session, key: string) {
 }
 
 async function del({ keyspace, out, options }: Session, key: string | undefined) {
-  const range = rangeOf(out, options, undefined)
-  if ((key === undefined) === (range === undefined)) {
-    throw new NodeError('specify either a key or a range (--prefix, --from, --to)')
+  const bounds = rangeOf(out, options, undefined)
+  if ([key, bounds, options.all].filter((each) => each !== undefined).length !== 1) {
+    throw new NodeError('specify either a key, a range (--prefix, --from, --to) or --all')
   }
+  // An unset variable in a script gives an empty bound, which would select far more keys than intended.
+  const empty = (['prefix', 'from', 'to'] as const).find((name) => options[name] === '')
+  if (empty !== undefined)
+    throw new NodeError(`--${empty} is empty; leave it out, or pass --all to delete every key`)
+  const range = options.all ? {} : bounds
   if (range !== undefined) {
     const deleted = await keyspace.deleteRange(range)
     out.result({ deleted }, `${deleted} ${deleted === 1 ? 'key' : 'keys'} deleted`)

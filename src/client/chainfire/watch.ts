@@ -1,5 +1,5 @@
 /**
- * Watches a key or range, in order and without gaps. After a connection failure, the watch resumes
+ * Watches a key or range, in order and without gaps. If its node fails or is cut off from the majority, the watch resumes
  * on the next endpoint from the revision after the last one seen.
  */
 
@@ -19,6 +19,7 @@ export interface WatchOptions extends Span {
   /** The first revision whose events are delivered. Default: the next revision. */
   readonly startRevision?: number
   readonly prevKv?: boolean
+  /** Also yields a batch without events from time to time, so that the caller can remember a recent revision. */
   readonly progressNotify?: boolean
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined
@@ -41,6 +42,8 @@ export interface WatchBatch {
 }
 
 const RETRY_MS = 100
+/** Makes a node end the stream when it has no leader. A node that is cut off would otherwise stay silent, and look idle. */
+const REQUIRE_LEADER = { hasleader: 'true' }
 const RESUMABLE_CODES = new Set<number>([status.UNAVAILABLE, status.INTERNAL])
 
 /** A stream that never started, for example because its login timed out, is `not-done` whatever its code. */
@@ -58,11 +61,15 @@ export async function* watch(
   let needsNewLogin = endpoints.loginCheck()
   const hasEnded = () => options.signal?.aborted || endpoints.isClosed
   while (!hasEnded()) {
-    const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
+    const stream = endpoints.duplex(
+      WatchDefinition.fullName,
+      WatchDefinition.methods.watch,
+      REQUIRE_LEADER,
+    )
     options.signal?.addEventListener('abort', stream.cancel)
     try {
       stream.send(createRequest(key, next, options))
-      for await (const response of stream.responses()) {
+      for await (const response of joinFragments(stream.responses())) {
         failIfEnded(stream.endpoint, response)
         if (response.created) needsNewLogin = endpoints.loginCheck()
         const batch = batchOf(response)
@@ -71,7 +78,7 @@ export async function* watch(
         isCreated = true
         // The first response fixes the resume point, so that a reconnect misses no events.
         if (!batch.created || next === 0) next = Math.max(next, batch.revision + 1)
-        yield batch
+        if (batch.created || batch.events.length > 0 || options.progressNotify) yield batch
         if (hasEnded()) return
       }
     } catch (error) {
@@ -93,13 +100,27 @@ function createRequest(key: Text, startRevision: number, options: WatchOptions):
       value: {
         ...spanOf(key, options),
         startRevision: BigInt(startRevision),
-        progressNotify: options.progressNotify ?? false,
+        // Progress moves the resume point of an idle watch, which a compaction would otherwise overtake.
+        progressNotify: true,
         filters: [],
         prevKv: options.prevKv ?? false,
         watchId: 0n,
-        fragment: false,
+        fragment: true,
       },
     },
+  }
+}
+
+/** A node sends a large revision in fragments. If the stream ends between two of them, the revision is read again in full. */
+async function* joinFragments(
+  responses: AsyncIterable<WatchResponse>,
+): AsyncGenerator<WatchResponse, void, void> {
+  let fragments: WatchResponse[] = []
+  for await (const response of responses) {
+    fragments.push(response)
+    if (response.fragment) continue
+    yield { ...response, events: fragments.flatMap(({ events }) => events) }
+    fragments = []
   }
 }
 

@@ -10,7 +10,7 @@ import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, rangeDeleteError, Undetermined } from './errors.ts'
 import { opOf, type PutOptions } from './namespace.ts'
-import { type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
+import { checkRangeToDelete, type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
 
 const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
 /** Eventual writes are safe to retry: a duplicate has the same effect as a single later write. */
@@ -151,6 +151,7 @@ export class EventualNamespace {
 
   /** Deletes the keys that a scan finds, and returns their number. Throws `PartlyDeleted` if it is refused after it has deleted some. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
+    checkRangeToDelete(range)
     options = deepCopy(options)
     let request: EventualPageOptions | undefined = {
       ...range,

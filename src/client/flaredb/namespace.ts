@@ -15,7 +15,7 @@ import type { CallOptions, UnaryMethod, WriteResult } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, rangeDeleteError, Undetermined, VersionMismatch } from './errors.ts'
-import { type Range, rangeOf, scanPages } from './range.ts'
+import { checkRangeToDelete, type Range, rangeOf, scanPages } from './range.ts'
 import type { Sessions } from './session.ts'
 import { Watch, type WatchOptions } from './watch.ts'
 
@@ -190,6 +190,7 @@ export class Namespace {
    * deletion. Throws `PartlyDeleted` if it is refused after it has deleted some keys, and `Undetermined` if a response is lost.
    */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
+    checkRangeToDelete(range)
     options = deepCopy(options)
     let { startKey, endKey } = rangeOf(range)
     let deleted = 0

@@ -4,6 +4,7 @@ import { type Bytes, compareBytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
 import { deepCopy } from '../../base/deep-copy.ts'
 import type { Row } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import { bytesOf, type Text } from '../values.ts'
+import { FlareError } from './errors.ts'
 
 /** The intersection of the given bounds. Without bounds, all keys. */
 export interface Range {
@@ -23,6 +24,17 @@ export function rangeOf({ from, to, prefix = EMPTY }: Range): { startKey: Bytes;
     endKey: endKey.length === 0 || isBefore(last, endKey) ? last : endKey,
   }
 }
+
+/** Throws `FlareError` unless the argument is a `Range`. Any other value would have no bounds, and a range delete would remove all keys. */
+export function checkRangeToDelete(range: Range): void {
+  const isObject = typeof range === 'object' && range !== null && !ArrayBuffer.isView(range)
+  if (isObject && Object.keys(range).every((name) => BOUNDS.includes(name))) return
+  const text =
+    "the range to delete must be an object with no other fields than from, to and prefix, such as { prefix: 'cart/' }"
+  throw new FlareError('invalid', text)
+}
+
+const BOUNDS: readonly string[] = ['from', 'to', 'prefix']
 
 /** Compares end keys, where empty means unbounded. */
 const isBefore = (a: Bytes, b: Bytes): boolean => a.length > 0 && compareBytes(a, b) < 0

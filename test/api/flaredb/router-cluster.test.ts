@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { digestsOf } from '../../../src/api/flaredb/conversions.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
@@ -175,4 +176,20 @@ test('a digest waits for a slow replica, and reports one that is stuck or down',
   cluster.crash(last)
   await cluster.world.advance(5000)
   assert.deepEqual(await digest(0), [HASHED, HASHING, UNREACHABLE])
+})
+
+test('every node names the store that keeps a dropped name from being used again', async () => {
+  const world = new FlareWorld()
+  await world.value(world.flare().createNamespace('cache', 'eventual'))
+  const leader = await world.cluster.leader(undefined, SYSTEM)
+  const [down, follower] = world.cluster.names.filter((name) => name !== leader) as [
+    NodeName,
+    NodeName,
+  ]
+  world.cluster.crash(down)
+  await world.outcome(world.flare(leader).dropNamespace('cache', false))
+  for (const node of [leader, follower]) {
+    const created = await world.outcome(world.flare(node).createNamespace('cache', 'strong'))
+    assert.match(inspect(created), new RegExp(`cache is dropped, but ${down} may still serve`))
+  }
 })

@@ -33,6 +33,8 @@ import {
 
 const RELOAD_DELAY_MS = 200
 const NO_LEADER = 'the placement driver has no leader; a majority of the voters must run'
+const NOT_LEADER = 'this placement driver is not the leader; try again'
+const LOADING = 'this placement driver is loading the cluster state; try again'
 
 /** Requests that a caller cannot safely repeat if their outcome is unknown. */
 const MUTATIONS: ReadonlySet<string> = new Set<keyof DriverRequests>([
@@ -107,21 +109,24 @@ class PlacementDriver implements Actor<DriverProtocol> {
     if (this.#leader !== undefined) this.#leader.handle<K>(request, caller)
     else if (this.#term === undefined && !forwarded) this.#forward<K>(request, caller, 0)
     else {
-      const state = this.#term === undefined ? 'is not the leader' : 'is loading the cluster state'
-      const text = `this placement driver ${state}; try again`
+      const text = this.#term === undefined ? NOT_LEADER : LOADING
       reject(caller, 'no-leader', text, this.#locator.leader)
     }
   }
 
-  /** Tries the next candidate only if the request certainly had no effect. */
+  /**
+   * Tries the next candidate only if the request certainly had no effect. `lastText` is the error if no candidate is left. If a
+   * leader has said why it cannot serve the request yet, the caller must get that reason, and not hear that there is no leader.
+   */
   #forward<K extends RequestKind<DriverRequests>>(
     request: MessageOf<DriverRequests, K>,
     caller: CallerOf<DriverRequests, K>,
     attempt: number,
+    lastText = NO_LEADER,
   ): void {
     const node = this.#locator.candidate(attempt)
     if (node === undefined) {
-      reject(caller, 'no-leader', NO_LEADER)
+      reject(caller, 'no-leader', lastText)
       return
     }
     const to = driverActor.ref(node, SYSTEM)
@@ -134,7 +139,8 @@ class PlacementDriver implements Actor<DriverProtocol> {
         this.#locator.prefer(node)
         caller.reject(result.error)
       } else if (result.reason !== 'timeout' && result.reason !== 'failed') {
-        this.#forward<K>(request, caller, attempt + 1)
+        const isFromLeader = result.reason === 'rejected' && result.error.text !== NOT_LEADER
+        this.#forward<K>(request, caller, attempt + 1, isFromLeader ? result.error.text : lastText)
       } else if (MUTATIONS.has(request.kind)) {
         const text = 'the placement driver did not reply; check whether the change was made'
         reject(caller, 'undetermined', text)

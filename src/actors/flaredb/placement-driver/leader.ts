@@ -199,7 +199,7 @@ export class Leader {
   ): void {
     const { cluster } = this.#state
     if (cluster.namespaceOf(namespace) === undefined) {
-      reject(caller, 'not-found', `there is no namespace ${namespace}`)
+      reject(caller, 'not-found', `the namespace was dropped (its ID was ${namespace})`)
       return
     }
     const regions = cluster.regions.from(namespace, from, Math.min(limit, MAX_REGIONS_PER_MESSAGE))

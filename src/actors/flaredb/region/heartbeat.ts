@@ -33,6 +33,15 @@ export class Heartbeat {
     this.#leaderSeenMs = replica.context.nowMs
   }
 
+  /**
+   * True while the leader of an eventual region has a size to report. The rows that other replicas have accepted are not its
+   * load, so nothing else would make it report them, and they would not count towards the quota.
+   */
+  get waiting(): boolean {
+    const { isEventual, isLeader, size } = this.#replica
+    return isEventual && isLeader && size.bytes !== this.#sentBytes
+  }
+
   /** Forces the next `advance` to report. */
   markDue(): void {
     this.#due = true
@@ -48,7 +57,7 @@ export class Heartbeat {
     const { splitUnregistered, mergeUnregistered } = this.#replica
     if (splitUnregistered || mergeUnregistered) return
     const locksChanged = this.#locksMayHaveChanged || this.#locksCleared
-    this.#due ||= this.#lowChanged
+    this.#due ||= this.#lowChanged || (this.waiting && this.#intervalElapsed)
     if (this.#due || this.#sizeChanged || this.#hasLoad || locksChanged || this.#lagChanged) {
       this.#send()
     }

@@ -235,7 +235,8 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       this.merges.waiting ||
       this.#sourceCleanup.waiting ||
       this.splits.waiting ||
-      this.modeChange.waiting
+      this.modeChange.waiting ||
+      this.#heartbeat.waiting
     )
   }
 

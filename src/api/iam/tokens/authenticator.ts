@@ -94,6 +94,9 @@ export class TokenAuthenticator implements Authenticator {
         : this.#countFailure(INVALID_TOKEN)
     }
     const credential = bearerCredentialOf(fields)
+    // This thread already knows the key of an open stream. If it waited to catch up, the stream would go on meanwhile with a key that has ended.
+    if (established?.method === 'api-key')
+      return this.#countFailure(this.#authenticateKey(credential ?? '') ?? INVALID_TOKEN)
     const result =
       credential === undefined
         ? this.#authenticateCertificate({ fields, peer }, established !== undefined)

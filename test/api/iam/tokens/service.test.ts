@@ -315,6 +315,11 @@ describe('tokens', { timeout: 600_000 }, () => {
     unwrap(await first.credentials.remove(CI, id, { ...NOTE, atMs: nowMs }))
     await second.sync()
     for (const revoked of [secret, token]) assert.equal(await principalOf(second, revoked), INVALID)
+    const stream = { fields: { authorization: `Bearer ${secret}` }, peer: NO_PEER }
+    assert.ok(
+      second.authenticator.authenticate(stream, caller) instanceof Status,
+      'an open stream ends without waiting for the node to catch up',
+    )
     assert.equal(reasonOf(await first.credentials.remove(CI, id, NOTE)), 'not-found')
   })
 
