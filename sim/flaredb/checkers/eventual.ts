@@ -183,8 +183,8 @@ function* checkConverged(
   if (entries.some(({ durableUs = 0 }) => durableUs >= convergedUs)) return
   const [from, to] = bounds.of(call)
   if (!ledger.isComplete(namespace, from, to)) return
-  // The namespace is made strong afterwards, which copies its rows to later versions.
-  const latest = entries.findLast(({ origin, at }) => origin !== 'strong' || at <= from)
+  // The namespace is made strong afterwards, which copies its rows to later versions. It may then be dropped.
+  const latest = entries.findLast(({ origin, at }) => origin === 'eventual' || at <= from)
   const expected = latest?.value === undefined ? undefined : { ...latest, key, value: latest.value }
   const found = resultOf(call)?.rows.find((row) => row.key === key)
   const mayHaveExpired =
