@@ -20,6 +20,24 @@ export const FLARE = [
     ),
   ),
   mutant(
+    'isolated-node-trusts-its-clock',
+    'a node with a wrong date does not move cluster time after it was cut off for long',
+    edit(
+      'core/flaredb/clock/cluster-time.ts',
+      'if (fresh.length >= majority)',
+      'if (fresh.length >= 0)',
+    ),
+  ),
+  mutant(
+    'slow-date-samples-ignored',
+    'a node that starts with a wrong date does not move cluster time, even if its links are slow',
+    edit(
+      'actors/flaredb/clock/actor.ts',
+      'MAX_DISCARDED_SAMPLES = 4',
+      'MAX_DISCARDED_SAMPLES = Infinity',
+    ),
+  ),
+  mutant(
     'removed-store-comes-back',
     'the store of a node that has left the cluster stays gone',
     edit('actors/flaredb/placement-driver/admin.ts', 'this.#hasLeft(name)', "name === ''"),

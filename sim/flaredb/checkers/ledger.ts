@@ -40,7 +40,7 @@ export interface Witness {
 
 /** One step in the life of a key. */
 export interface Entry extends Omit<WitnessedVersion, 'mode' | 'namespace' | 'key'> {
-  /** The timestamp from which it holds. It differs from `version` only for a reset. */
+  /** The timestamp from which it holds. It differs from `version` only for a reset, and for an eventual version next to a drop. */
   readonly at: bigint
   readonly origin: Mode | 'reset'
 }
@@ -65,7 +65,20 @@ export class Ledger {
   }
 
   add({ namespace, key, mode, ...version }: WitnessedVersion): void {
-    insert(this.#ownEntries(namespace, key), { ...version, at: version.version, origin: mode })
+    const at = this.#positionOf(namespace, version)
+    insert(this.#ownEntries(namespace, key), { ...version, at, origin: mode })
+  }
+
+  /** An eventual version comes from its replica's clock, which may be wrong. So true time decides on which side of a drop it lies. */
+  #positionOf(
+    namespace: string,
+    { version, durableUs }: Pick<WitnessedVersion, 'version' | 'durableUs'>,
+  ): bigint {
+    if (durableUs === undefined) return version
+    const drops = this.resetsOf(namespace).filter(({ cause }) => cause === 'drop')
+    const earliest = (drops.findLast(({ sinceUs }) => sinceUs < durableUs)?.at ?? 0n) + 1n
+    const latest = drops.find(({ sinceUs }) => sinceUs >= durableUs)?.at ?? END_OF_TIME
+    return version < earliest ? earliest : version > latest ? latest : version
   }
 
   get namespaces(): string[] {
@@ -171,12 +184,9 @@ function countUpTo(entries: readonly Entry[], at: bigint): number {
 
 /** A reset comes after the versions that have its timestamp. */
 function insert(entries: Entry[], entry: Entry): void {
+  const comesAfter = (other: Entry | undefined): boolean =>
+    other?.at === entry.at && (other.origin === 'reset' || other.version > entry.version)
   let index = countUpTo(entries, entry.at)
-  while (
-    entry.origin !== 'reset' &&
-    entries[index - 1]?.origin === 'reset' &&
-    entries[index - 1]?.at === entry.at
-  )
-    index--
+  while (entry.origin !== 'reset' && comesAfter(entries[index - 1])) index--
   entries.splice(index, 0, entry)
 }

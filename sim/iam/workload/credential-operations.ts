@@ -99,6 +99,7 @@ async function delegate(context: Context): Promise<void> {
     if (delegated === undefined) return
     wallet.add(delegated)
     actor = delegated
+    if (oneIn(random, 4)) wallet.add(await createKey(context, delegated, principal))
   }
 }
 

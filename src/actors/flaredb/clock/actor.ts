@@ -22,6 +22,8 @@ const POLL_INTERVAL_MS = 1000
 const UNVERIFIED_POLL_INTERVAL_MS = 100
 /** Slower samples are too imprecise, and are discarded. */
 const MAX_ROUND_TRIP_MS = 500
+/** After this many slow samples, a node that has yet to verify its date takes the next ones all the same. */
+const MAX_DISCARDED_SAMPLES = 4
 const WARN_OFFSET_MS = 5000
 const MAIN_SHARD = '0'
 
@@ -46,6 +48,7 @@ class Clock implements Actor<ClockProtocol> {
   readonly #localDate: StepFilter
   readonly #time: ClusterTime
   readonly #timer: Timer
+  #slowSamples = 0
   #warned = false
   #originMs = 0
 
@@ -65,8 +68,12 @@ class Clock implements Actor<ClockProtocol> {
       const { nowMs } = this.#context
       this.#time.raiseFloor(floorMs, nowMs)
       const roundTripMs = nowMs - sentMs
-      if (roundTripMs < 0 || roundTripMs > MAX_ROUND_TRIP_MS) return
-      this.#time.sample(from.node, dateMs + (roundTripMs >> 1), nowMs)
+      if (roundTripMs < 0) return
+      if (roundTripMs <= MAX_ROUND_TRIP_MS)
+        this.#time.sample(from.node, dateMs + (roundTripMs >> 1), nowMs)
+      // A date that arrives late is behind, which is harmless. Without it, the oracle would trust this node's clock alone.
+      else if (!this.#time.verified && ++this.#slowSamples > MAX_DISCARDED_SAMPLES)
+        this.#time.sample(from.node, dateMs, nowMs)
       this.#adjust()
     },
     'raise-floor': ({ floorMs }) => {

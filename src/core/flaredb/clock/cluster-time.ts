@@ -30,7 +30,7 @@ export class ClusterTime {
   #verified = false
   #floor: Sample | undefined
 
-  /** A node's last sample stays valid for `sampleTtlMs`. */
+  /** A node's last sample stays valid for `sampleTtlMs`, and beyond that while no majority has newer ones. */
   constructor(self: string, sampleTtlMs: number) {
     this.#self = self
     this.#sampleTtlMs = sampleTtlMs
@@ -74,12 +74,16 @@ export class ClusterTime {
   /** Unix time in milliseconds; undefined without a sample. */
   read(nowMs: number): number | undefined {
     const counted = new Set([this.#self, ...this.#voters])
-    const wallTimes: number[] = []
-    for (const [node, { wallMs, atMs }] of this.#samples) {
-      if (nowMs - atMs > this.#sampleTtlMs) this.#samples.delete(node)
-      else if (counted.has(node)) wallTimes.push(wallMs + nowMs - atMs)
-    }
     const majority = (counted.size >> 1) + 1
+    const isFresh = ({ atMs }: Sample): boolean => nowMs - atMs <= this.#sampleTtlMs
+    const samples = [...this.#samples]
+    const fresh = samples.filter(([node, sample]) => counted.has(node) && isFresh(sample))
+    // A node that is cut off keeps its old samples. It would otherwise follow its own clock, and impose that on the cluster when it returns.
+    if (fresh.length >= majority)
+      for (const [node, sample] of samples) if (!isFresh(sample)) this.#samples.delete(node)
+    const wallTimes = [...this.#samples]
+      .filter(([node]) => counted.has(node))
+      .map(([, { wallMs, atMs }]) => wallMs + nowMs - atMs)
     // The latest time that a majority of all nodes has reached. A node without a sample counts as
     // behind, because late expiry is harmless and early expiry loses data.
     const medianMs = wallTimes.sort((a, b) => a - b)[Math.max(0, wallTimes.length - majority)]

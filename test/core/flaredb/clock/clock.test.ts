@@ -32,7 +32,16 @@ test('cluster time is the median date, and the earlier of two', () => {
   assert.equal(time.read(10), DATE + 10)
   time.sample('c', DATE - DAY, 10)
   assert.equal(time.read(1000), DATE + 1000)
+  time.sample('a', DATE + DAY + 1005, 1005)
   assert.equal(time.read(1010), DATE - DAY + 1000, 'old samples are dropped')
+})
+
+test('a node that is cut off for long does not fall back on its own clock', () => {
+  const time = new ClusterTime('a', 1000)
+  time.setVoters(['a', 'b', 'c'])
+  time.sample('b', DATE, 0)
+  time.sample('a', DATE + DAY + 5000, 5000)
+  assert.equal(time.read(5000), DATE + 5000)
 })
 
 test('two of five dates that are ahead have no effect, even if they are sampled first', () => {
