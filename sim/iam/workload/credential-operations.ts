@@ -12,13 +12,20 @@ import { damaged, NO_SECRET, type Secret } from './wallet.ts'
 
 const NO_KEY = new Uint8Array()
 
-/** Creates an unrestricted API key as `author`. */
+/** Creates an unrestricted API key as `author`. By default it never expires. */
 export async function createKey(
   { connect }: Context,
   author: Secret,
   principal: string,
+  expiresMs = 0,
 ): Promise<Secret> {
-  const request = { principal, label: '', scope: '', expiresMs: 0n, publicKey: NO_KEY }
+  const request = {
+    principal,
+    label: '',
+    scope: '',
+    expiresMs: BigInt(expiresMs),
+    publicKey: NO_KEY,
+  }
   const { id, secret: text } = await connect(author).tokens.createCredential(request)
   return { text, principal, id }
 }
@@ -99,7 +106,8 @@ async function delegate(context: Context): Promise<void> {
     if (delegated === undefined) return
     wallet.add(delegated)
     actor = delegated
-    if (oneIn(random, 4)) wallet.add(await createKey(context, delegated, principal))
+    if (oneIn(random, 4))
+      wallet.add(await createKey(context, delegated, principal, context.nowMs + 60_000))
   }
 }
 
