@@ -5,7 +5,7 @@ import type { IssueTokenRequest } from '../../../src/client/iam/tokens.ts'
 import { nameOf } from '../checkers/policy-model.ts'
 import { outcomeOf } from './connection.ts'
 import { idToken } from './issuer.ts'
-import { ACCOUNTS, ADA, BOB, CI, FEDERATED, ROOT } from './names.ts'
+import { ACCOUNTS, ADA, BOB, CI, CY, FEDERATED, ROOT } from './names.ts'
 import { type Context, type Operations, oneIn } from './operation.ts'
 import { change } from './policy-operations.ts'
 import { damaged, NO_SECRET, type Secret } from './wallet.ts'
@@ -95,8 +95,8 @@ export const exchange = (
 /** One account acts for another, which may in turn act for a third. Random changes later disable or revoke some of the actors. */
 async function delegate(context: Context): Promise<void> {
   const { random, wallet, connect } = context
-  let actor = random.pick([context.secret, wallet.of(nameOf(ADA)) ?? wallet.root])
-  for (const account of [random.pick([BOB, BOB, ...ACCOUNTS]), CI]) {
+  let actor = random.pick([context.secret, wallet.root, wallet.of(nameOf(ADA)) ?? wallet.root])
+  for (const account of [random.pick([BOB, BOB, CY, CY, ...ACCOUNTS]), CI]) {
     const { text: value, principal } = wallet.of(nameOf(account)) ?? context.secret
     const grant = await connect(NO_SECRET).tokens.issue({
       proof: { $case: 'secret', value },
@@ -106,7 +106,7 @@ async function delegate(context: Context): Promise<void> {
     if (delegated === undefined) return
     wallet.add(delegated)
     actor = delegated
-    if (oneIn(random, 4))
+    if (account === CY)
       wallet.add(await createKey(context, delegated, principal, context.nowMs + 60_000))
   }
 }

@@ -8,7 +8,7 @@ const user = (id: string) => ({ kind: 'user', id }) as const
 export const ROOT = user('root')
 export const ADA = user('ada')
 export const BOB = user('red/bob')
-const CY = user('blue/cy')
+export const CY = user('blue/cy')
 export const CI = { kind: 'service-account', id: 'red/web/ci' } as const
 const ROBOT = { kind: 'service-account', id: 'robot' } as const
 /** At first, this user may only change the group `staff`, and has no rights in any tenant. */
