@@ -82,12 +82,20 @@ export class RunningRegionChecker {
     return !same
   }
 
+  /** A merge source that was still loading when its target absorbed it runs for a moment, and the target may have split since. */
+  #isAbsorbed(node: ObservedNode, id: number, { state, raft }: RegionInspection): boolean {
+    return (
+      state.mergeTarget !== undefined &&
+      this.#disks.destroyedPeerOn(node.name, id) >= raft.core.self
+    )
+  }
+
   #checkOverlap(node: ObservedNode, nowUs: number): void {
     const peers: RegionInspection['state'][] = []
     for (const shard of node.shards) {
       for (const id of shard === undefined ? [] : this.#disks.ids()) {
         const region = shard && regionOn(shard, id)
-        if (region) peers.push(region.state)
+        if (region && !this.#isAbsorbed(node, id, region)) peers.push(region.state)
       }
     }
     peers.forEach((one, i) => {

@@ -253,7 +253,10 @@ class LockBarrier implements Barrier {
       this.#state.ask(to, { kind: 'read', epoch, query }, (result) => {
         this.#scansInFlight.delete(id)
         const unlocked = result.ok && result.value.op === 'locks' && result.value.locks.length === 0
-        if (unlocked) this.#clearedRegions.add(id)
+        // A forced recovery starts a change again, although some regions may have completed it. They have no locks, and refuse this read.
+        const isConverted =
+          !result.ok && result.reason === 'rejected' && result.error.reason === 'eventual-namespace'
+        if (unlocked || isConverted) this.#clearedRegions.add(id)
       })
     }
     return this.blocker === undefined
