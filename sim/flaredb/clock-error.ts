@@ -37,6 +37,9 @@ export function clockErrorMs({
     'latencyUs' in each ? each.latencyUs[1] : 0,
   )
   const spreadMs = Math.max(...skewsMs) - Math.min(...skewsMs) + (2 * driftPpm * RUN_MS) / 1_000_000
-  const restoreMs = workload.background?.includes('restore') ? RESTORE_MARGIN_MS : 0
+  // A restore adds its margin to the end of the window of timestamps that the backup has.
+  const restoreMs = workload.background?.includes('restore')
+    ? RESTORE_MARGIN_MS + (cluster.flare?.windowMs ?? 0)
+    : 0
   return restoreMs + spreadMs + Math.max(0, ...latenciesUs) / 1000 + EXACT_CLOCK_ERROR_MS
 }

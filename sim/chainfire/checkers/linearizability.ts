@@ -15,6 +15,7 @@ import type {
   KeyValue,
   RangeResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
+import { unmatched } from '../../engine/checkers/matching.ts'
 import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import { shownBy, type Violation } from '../../engine/report.ts'
 import {
@@ -143,25 +144,27 @@ function checkUnclaimedRevisions(
       const before = timeline.get(keyText(kv.key), revision - 1)
       return type === 'put' && (before === undefined || keyText(before.value) !== keyText(kv.value))
     })
-  for (const revision of unclaimed.sort(
-    (a, b) => Number(hasNewValue(b)) - Number(hasNewValue(a)),
-  )) {
-    const events = timeline.eventsAt(revision)
-    if (isLeaseEnd(events, timeline, revision)) continue
+  const explains = (revision: number, call: WriteCall): boolean => {
     const seenUs = timeline.seenUs(revision)
-    const owner = unknown.find(
-      (call) =>
-        !used.has(call) &&
-        (seenUs === 0 || call.invokeUs <= seenUs) &&
-        sameEvents(execute(timeline, revision - 1, call.command).events, events),
+    return (
+      !used.has(call) &&
+      (seenUs === 0 || call.invokeUs <= seenUs) &&
+      sameEvents(execute(timeline, revision - 1, call.command).events, timeline.eventsAt(revision))
     )
-    if (owner === undefined) {
-      const message = `revision ${revision} (${formatEvents(events)}) matches no client write`
-      violations.push({ invariant: 'linearizable', message, atUs: seenUs })
-      continue
-    }
+  }
+  for (const revision of unclaimed.filter(hasNewValue)) {
+    const owner = unknown.find((call) => explains(revision, call))
+    if (owner === undefined) continue
     used.add(owner)
-    if (hasNewValue(revision)) owners.set(revision, owner)
+    owners.set(revision, owner)
+  }
+  const others = unclaimed.filter(
+    (revision) =>
+      !owners.has(revision) && !isLeaseEnd(timeline.eventsAt(revision), timeline, revision),
+  )
+  for (const revision of unmatched(others, unknown, explains)) {
+    const message = `revision ${revision} (${formatEvents(timeline.eventsAt(revision))}) matches no client write`
+    violations.push({ invariant: 'linearizable', message, atUs: timeline.seenUs(revision) })
   }
 }
 

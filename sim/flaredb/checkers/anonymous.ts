@@ -5,6 +5,7 @@
  * bipartite graph. By the theorem of Mendelsohn and Dulmage, one matching meets both demands if each can be met alone.
  */
 
+import { unmatched } from '../../engine/checkers/matching.ts'
 import type { Violation } from '../../engine/report.ts'
 import {
   type FlareCall,
@@ -260,23 +261,4 @@ function* checkCount(
     )
   if (deleted > (call.limit ?? deleted))
     yield finding('once', call, `deleted ${deleted} keys, although its limit was ${call.limit}`)
-}
-
-/** Returns the members of `left` that a largest matching leaves without a partner (Kuhn's algorithm). */
-function unmatched<L, R>(
-  left: readonly L[],
-  right: readonly R[],
-  fits: (one: L, other: R) => boolean,
-): L[] {
-  const partners = new Map<R, L>()
-  const choices = new Map(left.map((one) => [one, right.filter((other) => fits(one, other))]))
-  const assign = (one: L, visited: Set<R>): boolean => {
-    const own = choices.get(one) as R[]
-    const isFreed = (other: R): boolean =>
-      !visited.has(other) && assign(partners.get(other) as L, visited.add(other))
-    const partner = own.find((other) => !partners.has(other)) ?? own.find(isFreed)
-    if (partner !== undefined) partners.set(partner, one)
-    return partner !== undefined
-  }
-  return left.filter((one) => !assign(one, new Set()))
 }

@@ -117,7 +117,7 @@ export class Recovery {
     const stores = this.#survivingStores(lost)
     const isLost = (peer: RegionPeer): boolean =>
       !stores.includes(peer.store) || storeOf(cluster, peer) === undefined
-    surveyStores(this.#state, stores, (survey) =>
+    surveyStores(this.#state, stores, isLost, (survey) =>
       onPlan(typeof survey === 'string' ? survey : planRecovery(survey, isLost)),
     )
   }

@@ -5,6 +5,7 @@ import type { Survey, Survivor } from '../../../core/flaredb/placement/recovery.
 import {
   type RegionDescriptor,
   type RegionId,
+  type RegionPeer,
   regionId,
 } from '../../../core/flaredb/region/types.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -22,6 +23,7 @@ interface ListedPeer {
 export function surveyStores(
   state: LeaderState,
   stores: readonly NodeName[],
+  isLost: (peer: RegionPeer) => boolean,
   onSurvey: (survey: Survey | string) => void,
 ): void {
   const { cluster } = state
@@ -42,6 +44,11 @@ export function surveyStores(
       if (!result.ok) return done(`store ${store} did not answer`)
       const { peers, next } = result.value
       for (const { descriptor, leads } of peers) {
+        // A leader takes a moment to notice that its quorum is gone. If it counted as serving, the recovery would end without its region.
+        if (leads && !keepsQuorum(descriptor, isLost))
+          return done(
+            `the leader of region ${descriptor.id} on ${store} has yet to notice that its quorum is lost`,
+          )
         if (leads) serving.set(descriptor.id, descriptor)
         else listed.push({ store, descriptor })
       }
@@ -69,6 +76,11 @@ export function surveyStores(
       onSurvey(failure ?? { namespaces: existing, serving: [...serving.values()], survivors })
     })
   })
+}
+
+function keepsQuorum({ peers }: RegionDescriptor, isLost: (peer: RegionPeer) => boolean): boolean {
+  const voters = peers.filter(({ role }) => role === 'voter')
+  return 2 * voters.filter(isLost).length < voters.length
 }
 
 type Done = (problem?: string) => void
