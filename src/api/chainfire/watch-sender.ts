@@ -78,7 +78,8 @@ export class WatchMemory {
 
   /** Evicts senders and lets waiting ones continue. Call it after any change. */
   rebalance(): void {
-    while (this.#exceeds(this.#maxBytes)) {
+    // The last sender always stays, although its references and pooled buffers count. Its client would only send the same request again.
+    while (this.blocked.size + this.assembling.size > 1 && this.#exceeds(this.#maxBytes)) {
       const [blocked] = this.blocked
       const [, assembling] = this.assembling
       const victim = blocked ?? assembling
