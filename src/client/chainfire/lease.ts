@@ -2,6 +2,7 @@
 
 import { LeaseDefinition } from '../../rpc/proto/etcdserverpb/lease.ts'
 import type { CallOptions, Endpoints } from '../endpoints.ts'
+import { REQUIRE_LEADER } from './watch.ts'
 
 const SERVICE = LeaseDefinition.fullName
 const METHODS = LeaseDefinition.methods
@@ -42,7 +43,8 @@ export class Lease {
   /** Renews the lease once. Returns the new TTL, or 0 if the lease has expired. */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
     // A stream with one request and one response looks like any other call.
-    const call = { ...options, timeoutMs: options.timeoutMs ?? 5_000 }
+    const fields = { ...REQUIRE_LEADER, ...options.fields }
+    const call = { ...options, fields, timeoutMs: options.timeoutMs ?? 5_000 }
     const response = await this.#endpoints.read(SERVICE, METHODS.leaseKeepAlive, { ID: id }, call)
     return Number(response.TTL)
   }

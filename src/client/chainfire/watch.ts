@@ -43,7 +43,7 @@ export interface WatchBatch {
 
 const RETRY_MS = 100
 /** Makes a node end the stream when it has no leader. A node that is cut off would otherwise stay silent, and look idle. */
-const REQUIRE_LEADER = { hasleader: 'true' }
+export const REQUIRE_LEADER: Readonly<Record<string, string>> = { hasleader: 'true' }
 const RESUMABLE_CODES = new Set<number>([status.UNAVAILABLE, status.INTERNAL])
 
 /** A stream that never started, for example because its login timed out, is `not-done` whatever its code. */
