@@ -81,17 +81,20 @@ function writersByKey(
   { bounds, ledger }: Context,
   effects: readonly Effect[],
 ): Map<string, Suspect[]> {
-  // An effect with a value of its own either was found by that value, or was not applied. The exception is an undetermined
-  // transaction whose value was still in a lock when its namespace was dropped.
-  const hasTelltale = ({ call, status, mutations }: Effect): boolean =>
-    mutations.some(
-      ({ namespace, value }) =>
-        value &&
-        !(
-          status === 'unknown' &&
-          mutations.some((other) => other.namespace !== namespace) &&
-          ledger.lossesOf(namespace).some(({ at }) => at > bounds.before(call))
-        ),
+  // The value of an undetermined transaction can still be in a lock when its namespace loses its data. A later write of
+  // the key would have resolved that lock first.
+  const mayBeLostInLock = ({ call, status }: Effect, namespace: string, key: string): boolean => {
+    const { startTs } = call
+    if (status !== 'unknown' || startTs === undefined) return false
+    const loss = ledger.lossesOf(namespace).find(({ at }) => at > bounds.before(call))
+    const isBeforeLoss = ({ origin, at }: Entry) =>
+      origin === 'strong' && startTs < at && at < (loss?.at ?? 0n)
+    return loss !== undefined && !ledger.entriesOf(namespace, key).some(isBeforeLoss)
+  }
+  // Any other effect with a value of its own either was found by that value, or was not applied.
+  const hasTelltale = (effect: Effect): boolean =>
+    effect.mutations.some(
+      ({ namespace, key, value }) => value && !mayBeLostInLock(effect, namespace, key),
     )
   const open = effects.filter(
     (effect) => effect.status !== 'refused' && effect.version === undefined && !hasTelltale(effect),
