@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
+import { plural } from '../../base/plural.ts'
 import { NodeError } from '../../node/error.ts'
 import { type DiskAuditResult, verifyAudits } from '../../node/offline/verify-audit.ts'
 import { EXIT, escapeText, jsonOf, Output } from '../output.ts'
@@ -107,7 +108,7 @@ async function verify(
 
 function printVerification(result: DiskAuditResult, out: Output): void {
   const { node, chain, first, last, records, findings, found, damage } = result
-  const status = found === 0 ? colors.green('intact') : colors.red(`${found} findings`)
+  const status = found === 0 ? colors.green('intact') : colors.red(plural(found, 'finding'))
   const range = records === 0 ? 'no records' : `records ${first} to ${last}`
   out.print(`${colors.bold(node)} ${chain}: ${range}, ${status}`)
   for (const { seq, to, says } of findings) {

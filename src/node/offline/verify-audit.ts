@@ -13,7 +13,7 @@ import {
   linkRange,
   readCountersignature,
 } from '../../actors/iam/audit/rows.ts'
-import { checkpointCodec, NODE_CHAINS } from '../../actors/iam/audit/schemas.ts'
+import { NODE_CHAINS, tryDecodeCheckpoint } from '../../actors/iam/audit/schemas.ts'
 import {
   ADMIN_PREFIXES,
   NodeChainVerifier,
@@ -21,8 +21,9 @@ import {
   type Witness,
 } from '../../actors/iam/audit/verify.ts'
 import type { Bytes } from '../../base/bytes.ts'
+import { plural } from '../../base/plural.ts'
 import type { Checkpoint } from '../../core/iam/audit/chain.ts'
-import type { ChainReport } from '../../core/iam/audit/verify.ts'
+import type { ChainReport, Finding } from '../../core/iam/audit/verify.ts'
 import { type LevelStore, openLevelStore, StoreOpenError } from '../../storage/level/level-store.ts'
 import { findLogDamage } from '../../storage/level/log-check.ts'
 import { CorruptRecord } from '../../storage/record.ts'
@@ -49,6 +50,15 @@ interface Disk {
   readonly store: LevelStore
 }
 
+/** What one disk has of the system group. */
+interface SystemRows {
+  readonly latest: LatestValues
+  /** The published checkpoints of all nodes' chains. */
+  readonly checkpoints: readonly Checkpoint[]
+  /** The number of rows that could not be read. */
+  readonly damaged: number
+}
+
 /** Throws `NodeError` if a path is not a data directory, or if its node is running. */
 export async function verifyAudits(
   directories: readonly string[],
@@ -56,9 +66,9 @@ export async function verifyAudits(
   const disks: Disk[] = []
   try {
     for (const data of directories) disks.push(await open(data))
-    const shared: (readonly [Disk, LatestValues])[] = []
+    const shared: (readonly [Disk, SystemRows])[] = []
     for (const disk of disks) shared.push([disk, await readSystemRows(disk.store)])
-    const checkpoints = shared.flatMap(([, { values }]) => checkpointsIn(values))
+    const checkpoints = shared.flatMap(([, rows]) => rows.checkpoints)
     const witnesses = disks.flatMap(readWitness)
     const results: DiskAuditResult[] = []
     for (const [disk, rows] of shared) {
@@ -66,7 +76,7 @@ export async function verifyAudits(
       const changes = { chain: 'changes', node: identity.node, data, damage } as const
       results.push(await verify(disk, checkpoints), {
         ...changes,
-        ...verifyAdminChain(rows, witnesses),
+        ...withDamagedRows(verifyAdminChain(rows.latest, witnesses), rows.damaged),
       })
     }
     return results
@@ -94,19 +104,36 @@ async function open(data: string): Promise<Disk> {
   }
 }
 
-/** Reads the audit rows of the system group. */
-async function readSystemRows(store: RowStore): Promise<LatestValues> {
-  const read = (key: Bytes) => store.get(key)
-  const keys = currentStateKeys(SYSTEM, read)
-  const rows = new LatestValues(keys, read, [NODE_CHAINS.from, ...ADMIN_PREFIXES])
-  for await (const page of pagesIn(store, rows.range)) rows.add(page)
-  return rows
+/** Reads the audit rows of the system group. Damaged rows are counted and skipped, so that the others are still verified. */
+async function readSystemRows(store: RowStore): Promise<SystemRows> {
+  let damaged = 0
+  const unlessDamaged = <T>(read: () => T): T | undefined => {
+    try {
+      return read()
+    } catch (error) {
+      if (!(error instanceof CorruptRecord)) throw error
+      damaged++
+      return undefined
+    }
+  }
+  const prefixes = [NODE_CHAINS.from, ...ADMIN_PREFIXES]
+  const collect = (read: (key: Bytes) => Bytes | undefined) =>
+    new LatestValues(currentStateKeys(SYSTEM, read), read, prefixes)
+  const latest = unlessDamaged(() => collect((key) => store.get(key))) ?? collect(() => undefined)
+  for await (const page of pagesIn(store, latest.range)) {
+    for (const row of page) unlessDamaged(() => latest.add([row]))
+  }
+  const published = [...latest.values].filter(([key]) => key.startsWith(NODE_CHAINS.from))
+  const checkpoints = published.flatMap(([, value]) => tryDecodeCheckpoint(value) ?? [])
+  return { latest, checkpoints, damaged: damaged + published.length - checkpoints.length }
 }
 
-const checkpointsIn = (rows: ReadonlyMap<string, Bytes>): readonly Checkpoint[] =>
-  [...rows]
-    .filter(([key]) => key.startsWith(NODE_CHAINS.from))
-    .map(([, value]) => checkpointCodec.decode(value))
+function withDamagedRows(report: ChainReport, damaged: number): ChainReport {
+  if (damaged === 0) return report
+  const says = `the system group, which stores this chain and the nodes' checkpoints, has ${plural(damaged, 'damaged row')}`
+  const finding: Finding = { fault: 'forged', seq: 0, to: 0, says }
+  return { ...report, findings: [finding, ...report.findings], found: report.found + 1 }
+}
 
 /** The node's signed checkpoint of the administrative chain, if it has one. */
 function readWitness({ identity: { node, publicKey }, store }: Disk): readonly Witness[] {

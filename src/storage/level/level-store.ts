@@ -233,5 +233,5 @@ function explainOpenError(directory: string, error: unknown): string {
   if (code === 'LEVEL_CORRUPTION') {
     return `the store in ${directory} is damaged (${text}); move it aside and rejoin with --rejoin`
   }
-  return `the store in ${directory} cannot be opened: ${text}`
+  return `the store in ${directory} cannot be opened (${text}); check the disk and the permissions, and if a file is missing or damaged, move the store aside and rejoin with --rejoin`
 }

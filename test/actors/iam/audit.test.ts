@@ -4,9 +4,14 @@ import assert from 'node:assert/strict'
 import { beforeEach, describe, it } from 'node:test'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
-import { deleteOf, putOf } from '../../../src/actors/chainfire/system/requests.ts'
+import { deleteOf, putOf, rangeOf } from '../../../src/actors/chainfire/system/requests.ts'
 import { auditActor } from '../../../src/actors/iam/audit/protocol.ts'
-import { linkKey, linkRange } from '../../../src/actors/iam/audit/rows.ts'
+import {
+  AUDIT_STATE_KEY,
+  checkpointKey,
+  linkKey,
+  linkRange,
+} from '../../../src/actors/iam/audit/rows.ts'
 import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
 import { NodeChainVerifier } from '../../../src/actors/iam/audit/verify.ts'
 import {
@@ -19,8 +24,9 @@ import {
 } from '../../../src/actors/iam/rows.ts'
 import { AuditClient } from '../../../src/api/iam/state/audit-client.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
 import { createSigner } from '../../../src/base/crypto.ts'
-import { nodeName } from '../../../src/base/ids.ts'
+import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import type { RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import type { Checkpoint } from '../../../src/core/iam/audit/chain.ts'
 import {
@@ -35,7 +41,7 @@ import type { ChainReport } from '../../../src/core/iam/audit/verify.ts'
 import { success } from '../../../src/core/iam/outcome.ts'
 import type { Page, StoreOp } from '../../../src/storage/store.ts'
 import { RegionCluster, type RegionClusterOptions } from '../../support/region-cluster.ts'
-import { bytes, range } from '../../support/requests.ts'
+import { bytes } from '../../support/requests.ts'
 import { fixedRoster } from '../../support/roster.ts'
 
 const N1 = nodeName('n1')
@@ -95,25 +101,28 @@ class AuditCluster {
     return result.value
   }
 
-  /** The node's checkpoint in the system group. */
+  /** The node's latest checkpoint in the system group. */
   async published(node = N1): Promise<Checkpoint | undefined> {
+    return (await this.#checkpoints(node))[0]
+  }
+
+  /** The latest checkpoint, followed by those that are kept as evidence. */
+  async #checkpoints(node: NodeName): Promise<readonly Checkpoint[]> {
     const key = nodeChainKey(`${node}/${node}-first`)
     const other = this.cluster.router(nodeName('n2'), SYSTEM)
-    const outcome = await this.cluster.resolve(other.range(range(key)))
+    const outcome = await this.cluster.resolve(other.range(rangeOf(key, `${key}0`)))
     assert.ok(outcome.ok)
-    const [found] = outcome.value.kvs
-    return found && checkpointCodec.decode(found.value)
+    return outcome.value.kvs.map(({ value }) => checkpointCodec.decode(value))
   }
 
   /** Verifies the chain on disk against its local and published checkpoints. */
   async verify(node = N1): Promise<ChainReport> {
     const { store } = this.cluster.node(node)
     const { publicKey } = createSigner(AUDIT_OPTIONS.signingSeed)
-    const published = await this.published(node)
     const check = new NodeChainVerifier(
       { chain: `${node}/${node}-first`, publicKey },
       (key) => store.get(key),
-      published === undefined ? [] : [published],
+      await this.#checkpoints(node),
     )
     const page = await new Promise<Page | undefined>((resolve) =>
       store.scan(linkRange(1, 1e9), { rows: 1e6, bytes: 1e9 }, (_, found) => resolve(found)),
@@ -202,6 +211,29 @@ describe("a node's audit log", () => {
     const deletes = [4, 5, 6].map((seq): StoreOp => ({ type: 'delete', key: linkKey(seq) }))
     await new Promise<void>((resolve) => store.commit(deletes, () => resolve()))
     assert.deepEqual(faultsOf(await audit.verify()), ['missing 4-6'])
+  })
+
+  it('keeps the checkpoint that proves a truncation, although the node is started again', async () => {
+    const audit = new AuditCluster()
+    const { cluster } = audit
+    await cluster.leader(20_000, SYSTEM)
+    await audit.append(denial(1, 'ada'))
+    const { store } = cluster.node(N1)
+    const kept = [AUDIT_STATE_KEY, checkpointKey('reached')].map(
+      (key): StoreOp => ({ type: 'put', key, value: store.get(key) as Bytes }),
+    )
+    await audit.append(denial(2, 'eve'), denial(3, 'eve'))
+    await cluster.world.advance(5_000)
+    const deletes = [3, 4].map((seq): StoreOp => ({ type: 'delete', key: linkKey(seq) }))
+    await new Promise<void>((resolve) => store.commit([...kept, ...deletes], () => resolve()))
+    for (const starts of [1, 2]) {
+      cluster.crash(N1)
+      cluster.start(N1)
+      const seq = await audit.append(denial(4, 'ada'))
+      await cluster.world.advance(15_000)
+      assert.equal((await audit.published())?.seq, seq)
+      assert.deepEqual(faultsOf(await audit.verify()), ['rewritten 1-4'], `start ${starts}`)
+    }
   })
 
   describe('the chain of administrative changes', () => {

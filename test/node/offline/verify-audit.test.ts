@@ -62,6 +62,15 @@ const NOTE: AdminAuditInfo = {
   reason: '',
 }
 
+const OTHER_PAIR = {
+  key: new Uint8Array([1]),
+  value: new Uint8Array([2]),
+  createRevision: 8,
+  modRevision: 8,
+  version: 1,
+  lease: 0n,
+}
+
 function linksFrom(start: ChainHead, length: number, reason = ''): Bytes[] {
   const links: Bytes[] = []
   let head = start
@@ -175,6 +184,19 @@ describe('audit chains in the data directories of stopped nodes', () => {
     assert.deepEqual(await findingsIn(first), [])
     await storeCheckpoint(second, sign(first, links[18] as Bytes))
     assert.deepEqual(await findingsIn(first, second), ['missing 17-19'])
+  })
+
+  it('reports a damaged row of the system group, and still verifies the rest', async () => {
+    const [row] = asRows([{ row: 'put', revisionId: { main: 8, sub: 0 }, kv: OTHER_PAIR }])
+    assert.ok(row?.type === 'put')
+    await change(first, [
+      { ...row, value: row.value.map((byte) => byte ^ 1) },
+      { type: 'delete', key: linkKey(8) },
+    ])
+    const [decisions, changes] = await verifyAudits([first.path])
+    await change(first, [{ type: 'delete', key: row.key }])
+    assert.equal(decisions?.findings[0]?.fault, 'missing')
+    assert.match(changes?.findings[0]?.says ?? '', /has 1 damaged row$/)
   })
 
   it('reports a chain that was rewritten from some record on', async () => {

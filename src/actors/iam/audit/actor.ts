@@ -80,7 +80,11 @@ class AuditLog implements Actor<AuditProtocol> {
     this.#hasSpace = () => nodeDeps.disk().freeBytes >= limits.minFreeBytes * MIN_FREE_FRACTION
     this.#checkpointRecords = audit.checkpointRecords
     this.#chain = new AuditChain(context, `${node}/${incarnation}`, signer)
-    this.#checkpointer = new Checkpointer(context, signer, options, nodeDeps, retry)
+    this.#checkpointer = new Checkpointer(context, signer, options, {
+      chain: this.#chain,
+      roster: () => nodeDeps.roster(),
+      onFailure: retry,
+    })
     this.#countersigner = new Countersigner(context, signer, options, {
       retention: new ChangeRetention(context, this.#chain, audit),
       hasSpace: this.#hasSpace,
@@ -107,7 +111,7 @@ class AuditLog implements Actor<AuditProtocol> {
   }
 
   #sign(): void {
-    this.#checkpointer.checkpoint(this.#chain.state)
+    this.#checkpointer.checkpoint()
     this.#countersigner.poll()
   }
 
@@ -123,7 +127,7 @@ class AuditLog implements Actor<AuditProtocol> {
     caller.reply(state.seq)
     meter.count('plasma_audit_records_total', records.length)
     if (state.seq - this.#checkpointer.signedSeq >= this.#checkpointRecords) {
-      this.#checkpointer.checkpoint(state)
+      this.#checkpointer.checkpoint()
     }
   }
 

@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { sha256 } from '../../../base/crypto.ts'
 import type { Signer } from '../../../base/ports.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
@@ -35,6 +35,7 @@ import {
   auditStateOp,
   checkpointKey,
   checkpointOp,
+  linkKey,
   linkOp,
   linkRange,
   readAuditState,
@@ -79,6 +80,15 @@ export class AuditChain {
   /** The oldest record that is still stored. */
   get firstSeq(): number {
     return this.#firstSeq
+  }
+
+  /** Whether the chain lacks the record that `head` names, or has another. A trimmed record is not missed. */
+  contradicts({ seq, hash }: ChainHead): boolean {
+    if (seq < this.#firstSeq) return false
+    const key = linkKey(seq)
+    const stored = this.#context.read(key)
+    const link = stored && readLinkRow([key, stored]).link
+    return link === undefined || !equalBytes(headOf(link).hash, hash)
   }
 
   /** The records become durable with this turn's batch. */

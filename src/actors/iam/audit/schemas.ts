@@ -138,6 +138,9 @@ export const chainStateCodec = recordCodec(
 /** The keys of published checkpoints in the system group. */
 export const NODE_CHAINS = { from: 'audit/node/', to: 'audit/node0' } as const
 export const nodeChainKey = (chain: string): string => `${NODE_CHAINS.from}${chain}`
+/** Where a published checkpoint is kept for ever, once the node's chain was found to contradict it. */
+export const evidenceKey = ({ chain, seq, atMs }: Checkpoint): string =>
+  `${nodeChainKey(chain)}/${seq}/${atMs}`
 
 const checkpoint: Schema<Checkpoint> = struct({
   kind: oneOf('reached', 'begins'),
@@ -149,6 +152,16 @@ const checkpoint: Schema<Checkpoint> = struct({
   signature: bytes(64),
 })
 export const checkpointCodec: RecordCodec<Checkpoint> = recordCodec(checkpoint)
+
+/** Returns undefined if `value` is not a checkpoint. */
+export function tryDecodeCheckpoint(value: Bytes): Checkpoint | undefined {
+  try {
+    return checkpointCodec.decode(value)
+  } catch (error) {
+    if (error instanceof MalformedMessage) return undefined
+    throw error
+  }
+}
 
 /**
  * A node's checkpoint of the administrative chain, and the system group's revision at that point.

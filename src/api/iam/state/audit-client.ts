@@ -6,7 +6,12 @@
 
 import { rangeOf } from '../../../actors/chainfire/system/requests.ts'
 import { auditActor, MAX_APPEND_RECORDS } from '../../../actors/iam/audit/protocol.ts'
-import { checkpointCodec, NODE_CHAINS, truncateRecord } from '../../../actors/iam/audit/schemas.ts'
+import {
+  checkpointCodec,
+  NODE_CHAINS,
+  nodeChainKey,
+  truncateRecord,
+} from '../../../actors/iam/audit/schemas.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { AuditBuffer, type AuditBufferOptions } from '../../../core/iam/audit/buffer.ts'
 import type { Checkpoint } from '../../../core/iam/audit/chain.ts'
@@ -108,7 +113,13 @@ export class AuditClient {
   /** Returns the latest published checkpoint of every chain, including those of former nodes. */
   async chains(): Promise<Outcome<readonly Checkpoint[]>> {
     const rows = await this.#createReader()(rangeOf(NODE_CHAINS.from, NODE_CHAINS.to))
-    return rows.ok ? success(rows.value.map(({ value }) => checkpointCodec.decode(value))) : rows
+    if (!rows.ok) return rows
+    // The range also has older checkpoints, which are kept as evidence.
+    const latest = rows.value.flatMap(({ key, value }) => {
+      const checkpoint = checkpointCodec.decode(value)
+      return key === nodeChainKey(checkpoint.chain) ? [checkpoint] : []
+    })
+    return success(latest)
   }
 
   /** All reads of one reader share a deadline. */

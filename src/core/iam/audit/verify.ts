@@ -116,13 +116,15 @@ export class ChainVerifier {
   }
 
   #checkClaims(seq: number): void {
+    // Several claims can name this record, and each judges all records since the claim before them.
+    const from = this.#lastClaimSeq + 1
     for (; (this.#claims[this.#nextClaim]?.seq ?? Infinity) <= seq; this.#nextClaim++) {
       const claim = this.#claims[this.#nextClaim] as Claim
       // A faulty or missing record has been reported already.
       if (claim.seq !== seq || this.#hash === undefined) continue
       if (!equalBytes(claim.hash, this.#hash)) {
         const message = `was rewritten with its successors: ${claim.source} has a different hash for record ${seq}`
-        this.#report('rewritten', this.#lastClaimSeq + 1, seq, message)
+        this.#report('rewritten', from, seq, message)
       }
       this.#lastClaimSeq = seq
     }

@@ -25,7 +25,7 @@ export interface Event {
   readonly kv:
     | KeyValue
     | undefined;
-  /** The previous pair, if the watcher requested it. */
+  /** The previous pair, if the watcher requested it and it has not been compacted. */
   readonly prevKv: KeyValue | undefined;
 }
 
