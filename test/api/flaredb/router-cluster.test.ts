@@ -193,3 +193,21 @@ test('every node names the store that keeps a dropped name from being used again
     assert.match(inspect(created), new RegExp(`cache is dropped, but ${down} may still serve`))
   }
 })
+
+test('the drop of an eventual namespace waits for a store that may not know that it has lost its replica', async () => {
+  const world = new FlareWorld({ nodes: 4 })
+  const { cluster } = world
+  await world.value(world.flare().createNamespace('cache', 'eventual'))
+  const leader = await cluster.leader(undefined, SYSTEM)
+  const replicas = async (): Promise<NodeName[]> =>
+    (await cluster.routes(namespaceId(1))).flatMap(({ descriptor }) =>
+      descriptor.peers.map(({ store }) => store),
+    )
+  const former = (await replicas()).findLast((name) => name !== leader) as NodeName
+  await cluster.crashAndWaitForDetection(former)
+  await world.value(world.flare(leader).setStore(former, 'draining'))
+  await cluster.world.advance(30_000)
+  assert.ok(!(await replicas()).includes(former))
+  const dropped = await world.outcome(world.flare(leader).dropNamespace('cache', false))
+  assert.match(inspect(dropped), new RegExp(`but ${former} may still serve`))
+})

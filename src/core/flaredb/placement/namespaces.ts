@@ -126,6 +126,10 @@ export function dropNamespace(cluster: ClusterState, name: string, storesDrops =
 }
 
 function dropRecordOf(cluster: ClusterState, { namespace, change }: NamespaceRecord): DropRecord {
+  // Each replica of an eventual region serves by itself. So does a former replica that has not heard of its removal, on any store.
+  if (namespace.mode === 'eventual' || change !== undefined) {
+    return { namespace: namespace.id, stores: [...cluster.stores.keys()], spareStores: 0 }
+  }
   const stores = new Set<NodeName>()
   let fewestVoters = Number.POSITIVE_INFINITY
   for (const { descriptor } of cluster.regions.inNamespace(namespace.id)) {
@@ -137,13 +141,8 @@ function dropRecordOf(cluster: ClusterState, { namespace, change }: NamespaceRec
     for (const { store } of [...descriptor.peers, ...(add ? [add] : [])]) stores.add(store)
     fewestVoters = Math.min(fewestVoters, voters.length)
   }
-  // Each replica of an eventual region serves by itself.
-  const needsQuorum = namespace.mode === 'strong' && change === undefined && stores.size > 0
-  return {
-    namespace: namespace.id,
-    stores: [...stores],
-    spareStores: needsQuorum ? Math.floor(fewestVoters / 2) : 0,
-  }
+  const spareStores = stores.size === 0 ? 0 : Math.floor(fewestVoters / 2)
+  return { namespace: namespace.id, stores: [...stores], spareStores }
 }
 
 /** Deletes the regions and operators of dropped namespaces. */
