@@ -10,7 +10,7 @@
  */
 
 import type { Violation } from '../../engine/report.ts'
-import { type FlareCall, type Mutation, msOf } from '../workload/history.ts'
+import { type FlareCall, type Mutation, msOf, type Reset } from '../workload/history.ts'
 import { checkAnonymous } from './anonymous.ts'
 import { answersByTransaction, type Effect, isAbort, partsOf } from './effects.ts'
 import { type Context, describeRow, finding, quote } from './findings.ts'
@@ -214,9 +214,14 @@ function* checkConditions(
       )
     const unseen = ledger.entryAt(namespace, key, version - 1n)
     // A transaction that has locked its keys commits in its other namespaces, even if one of them is dropped meanwhile.
-    const isDrop = ledger
-      .resetsOf(namespace)
-      .some(({ cause, at }) => cause === 'drop' && at === unseen?.at)
+    // It then conflicts neither with the drop, nor with the writes to a new namespace of that name, unless it writes there too.
+    const isDropped = ({ cause, at }: Reset): boolean =>
+      cause === 'drop' &&
+      (at === unseen?.at ||
+        (at > (startTs ?? 0n) &&
+          at < version &&
+          ledger.entryAt(namespace, key, version)?.at !== version))
+    const isDrop = ledger.resetsOf(namespace).some(isDropped)
     if (startTs !== undefined && unseen !== undefined && unseen.at > startTs && !isDrop)
       yield finding(
         'isolation',
