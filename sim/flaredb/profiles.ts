@@ -5,6 +5,7 @@
 
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { generateFlareSchedule, type Profile } from './generate.ts'
+import { withFormerReplica } from './generate-former-replica.ts'
 import { withLeaseAttacks } from './generate-leases.ts'
 import { withMerges } from './generate-merge.ts'
 
@@ -22,8 +23,8 @@ const MERGES: Profile = { operations: 120, only: ['stale-requests', 'feeds', 'ba
 export const FLARE_SUITES = {
   flare: suite('flare', { operations: 600 }, withLeaseAttacks),
   requests: suite('requests', { operations: 700, always: ['regions'], isCalm: true }),
-  eventual: suite('eventual', { operations: 500, always: ['eventual'] }),
-  mode: suite('mode', { operations: 400, always: ['modes'] }),
+  eventual: suite('eventual', { operations: 500, always: ['eventual'] }, withFormerReplica),
+  mode: suite('mode', { operations: 400, always: ['modes'] }, withFormerReplica),
   merge: suite('merge', MERGES, withMerges),
   feed: suite('feed', { ...MERGES, always: ['feeds'] }, withMerges),
 }

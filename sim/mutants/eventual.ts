@@ -5,6 +5,15 @@ import { edit, mutant } from './mutant.ts'
 
 export const EVENTUAL = [
   mutant(
+    'drop-forgets-former-replica',
+    'once a drop is acknowledged, a replica that was replaced while it was cut off does not serve',
+    edit(
+      'core/flaredb/placement/namespaces.ts',
+      'stores: [...cluster.stores.keys()]',
+      'stores: cluster.regions.inNamespace(namespace.id).flatMap(({ descriptor }) => descriptor.peers.map(({ store }) => store))',
+    ),
+  ),
+  mutant(
     'quota-misses-other-replicas',
     "the rows that any replica has accepted count towards an eventual namespace's quota",
     edit(

@@ -359,8 +359,8 @@ export const FAULTS: Kinds<Fault> = {
       node,
       calls: optional(
         'calls',
-        choice(['reads', 'races', 'hot-key', 'flurry']),
-        'With reads, the probe reads most regions. With races, it reads and writes a new key. With hot-key, it sends a burst of calls for one key. With flurry, all clients make a few random calls at once',
+        choice(['reads', 'races', 'hot-key', 'eventual', 'flurry']),
+        'With reads, the probe reads most regions. With races, it reads and writes a new key. With hot-key, it sends a burst of calls for one key. With eventual, it writes and reads the eventual namespace. With flurry, all clients make a few random calls at once',
         'reads',
       ),
       intervalUs: optional('interval', period, 'Time between calls', '100ms'),

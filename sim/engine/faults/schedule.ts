@@ -444,7 +444,7 @@ export type Fault =
   | {
       readonly kind: 'probe'
       readonly node: Target
-      readonly calls: 'reads' | 'races' | 'hot-key' | 'flurry'
+      readonly calls: 'reads' | 'races' | 'hot-key' | 'eventual' | 'flurry'
       readonly intervalUs: number
     }
   /** Pauses the workload, so that groups become quiescent. */

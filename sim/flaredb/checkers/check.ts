@@ -3,6 +3,7 @@
 import type { Violation } from '../../engine/report.ts'
 import type { FlareHistory } from '../workload/history.ts'
 import { Bounds } from './bounds.ts'
+import { checkDrops } from './drops.ts'
 import { effectsOf } from './effects.ts'
 import { checkErrors } from './errors.ts'
 import { checkEventual } from './eventual.ts'
@@ -35,6 +36,7 @@ export function checkFlareHistory(
     ...checkGaps(context, effects),
     ...checkWatches(context),
     ...checkEventual(context, effects),
+    ...checkDrops(context),
     ...checkErrors(context),
     ...checkTime(context),
   ]

@@ -48,7 +48,11 @@ export interface WorkloadOptions {
 const SECOND = 1_000_000
 const IDLE_POLL_US = 150_000
 const SUBSCRIBERS = 2
-const PROBE_OPERATIONS = { races: 'race', 'hot-key': 'burst' } as const
+const PROBE_OPERATIONS = {
+  races: ['race'],
+  'hot-key': ['burst'],
+  eventual: ['eventual-write', 'eventual-read'],
+} as const
 /** In some seeds, callers make this many calls without a pause, all at the same time. They then rest for that much longer. */
 const BURST_LENGTHS = [1, 1, 4, 16]
 const FLURRY_LANES = 6
@@ -192,7 +196,9 @@ export class FlareWorkload {
               takeTimestamps(caller),
               ...everywhere.slice(-6).map((key) => getKeys(caller, this.namespaces.main, [key])),
             ])
-          : runOperation(PROBE_OPERATIONS[calls], caller, this.#surroundings),
+          : Promise.all(
+              PROBE_OPERATIONS[calls].map((each) => runOperation(each, caller, this.#surroundings)),
+            ),
       true,
     )
   }
