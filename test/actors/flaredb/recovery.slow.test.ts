@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { RegionAction } from '../../../src/core/flaredb/placement/types.ts'
@@ -63,6 +64,24 @@ async function leadOn(world: FlareWorld, region: RegionId, to: NodeName): Promis
   await world.cluster.until(() => world.cluster.peer(to, region)?.serving === true, 'transfer')
 }
 
+/** Moves the region that has split from the first one to n1, n4 and n5, where it survives the loss of n1 and n2. */
+async function moveChildToHealthyStores(world: FlareWorld): Promise<void> {
+  const { cluster } = world
+  const child = (await regionsOf(world)).find(({ id }) => id !== FIRST)?.id as RegionId
+  for (const [from, to] of [
+    [N3, N4],
+    [N2, N5],
+  ] as const) {
+    await cluster.world.advance(1500)
+    await world.value(world.flare(N5).addOperator(child, { action: 'move', from, to }))
+    const peers = () => cluster.peer(N1, child)?.status.descriptor.peers ?? []
+    await cluster.until(
+      () => peers().length === 3 && !peers().some(({ store }) => store === from),
+      'move',
+    )
+  }
+}
+
 test('the survivor keeps every write in its log, and older snapshots end', async () => {
   const world = await start()
   const { cluster } = world
@@ -106,6 +125,24 @@ test('the survivor keeps every write in its log, and older snapshots end', async
   await world.put('c', 'new', N5)
 })
 
+test('a recovery waits for a leader that has yet to notice its lost quorum', async () => {
+  const world = await start()
+  const { cluster } = world
+  await leadOn(world, FIRST, N3)
+  const driver = await cluster.leader(undefined, SYSTEM)
+  if (driver !== N5) await cluster.resolve(cluster.router(driver, SYSTEM).transferLeader(N5))
+  // The driver misses the two stores long before the region's leader does.
+  for (const lost of [N1, N2]) for (const other of [N4, N5]) cluster.world.partition(lost, other)
+  await cluster.world.advance(8000)
+  cluster.crash(N1)
+  cluster.crash(N2)
+  const early = await world.outcome(world.flare(N5).recover([N1, N2], 'force'))
+  assert.match(inspect(early), /the leader of region 1 on n3 has yet to notice/)
+  await lose(world)
+  await recover(world, [N1, N2], 'force')
+  assert.deepEqual(await world.read(['a'], undefined, N5), ['kept'])
+})
+
 test('a sealed merge source and its target both serve again', async () => {
   const world = await start()
   const { cluster } = world
@@ -133,19 +170,7 @@ test('a replica that missed a split gives up the keys of a healthy child', async
   await world.put('z', 'kept too')
   await cluster.crashAndWaitForDetection(N3)
   await world.split('m')
-  const child = (await regionsOf(world)).find(({ id }) => id !== FIRST)?.id as RegionId
-  for (const [from, to] of [
-    [N3, N4],
-    [N2, N5],
-  ] as const) {
-    await cluster.world.advance(1500)
-    await world.value(world.flare(N5).addOperator(child, { action: 'move', from, to }))
-    const peers = () => cluster.peer(N1, child)?.status.descriptor.peers ?? []
-    await cluster.until(
-      () => peers().length === 3 && !peers().some(({ store }) => store === from),
-      'move',
-    )
-  }
+  await moveChildToHealthyStores(world)
   await world.put('a', 'newer', N5)
   cluster.crash(N1)
   cluster.crash(N2)
@@ -192,10 +217,12 @@ test('lost keys stay unavailable until they are recreated, which frees the locks
   assert.equal((await world.value(world.flare(N5).recover([], 'plan'))).lostCount, 0)
 })
 
-test('a survivor that missed a mode change converts its rows afterwards', async () => {
+test('a survivor that missed a mode change converts its rows afterwards, beside a region that did not miss it', async () => {
   const world = await start()
   const { cluster } = world
   const flare = world.flare(N5)
+  await world.split('m')
+  await moveChildToHealthyStores(world)
   await cluster.crashAndWaitForDetection(N3)
   const settled = async (): Promise<void> => {
     for (let tries = 0; ; tries++) {
