@@ -219,6 +219,15 @@ export const IAM = [
     ),
   ),
   mutant(
+    'temporary-administrator-evades-guardrail',
+    'a guardrail limits what an administrator can grant, unless that administrator may delete it',
+    edit(
+      'core/iam/policy/escalation.ts',
+      'scopeOfId(id), endOf(restriction), level',
+      'scopeOfId(id), 0, level',
+    ),
+  ),
+  mutant(
     'break-glass-user-taken-over',
     'an ordinary administrator cannot create a key for a break-glass user',
     edit('core/iam/policy/requirements.ts', '(binding.breakGlass && {', '(false && {'),

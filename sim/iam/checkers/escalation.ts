@@ -197,10 +197,15 @@ export class AuthorModel {
   wouldEscapeGuardrail(account: PrincipalRef): boolean {
     const { principal: author } = this.#author
     const context = { nowMs: this.#nowMs }
-    const topLevel = Math.min(
-      ...this.#bindings.map(({ scope, breakGlass }) => (breakGlass ? -1 : levelOf(scope))),
-    )
-    const lasting = this.#policy.all('guardrail').filter((each) => ownerOf(each) < topLevel)
+    const permanent = this.#bindings.filter(({ expiresAt }) => expiresAt === undefined)
+    const mayDelete = (guardrail: Guardrail): boolean =>
+      this.#bindings.some(({ breakGlass }) => breakGlass) ||
+      permanent.some(
+        ({ scope }) =>
+          levelOf(scope) <= ownerOf(guardrail) &&
+          (scope.org ?? guardrail.scope.org) === guardrail.scope.org,
+      )
+    const lasting = this.#policy.all('guardrail').filter((each) => !mayDelete(each))
     return sampleRequests([author.id, account.id]).some(
       (request) =>
         lasting.some(

@@ -2,6 +2,8 @@
 
 import { newKeyFile, publicKeyOf, signAssertion } from '../../../src/client/iam/key-file.ts'
 import type { IssueTokenRequest } from '../../../src/client/iam/tokens.ts'
+import type { Operation } from '../../../src/core/iam/policy/change.ts'
+import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import { nameOf } from '../checkers/policy-model.ts'
 import { outcomeOf } from './connection.ts'
 import { idToken } from './issuer.ts'
@@ -74,6 +76,35 @@ async function switchAccount(context: Context): Promise<void> {
   await change(context, wallet.root, [{ type, record: { of: 'guardrail', record }, revision: 0 }])
   const author = wallet.of(nameOf(ADA)) ?? context.secret
   wallet.add(await createKey(context, author, nameOf(random.pick([BOB, CI]))))
+}
+
+/** An org restricts everyone by who they are. Its temporary administrator, who may not delete that guardrail, then creates a key for a temporary account. */
+async function switchAccountTemporarily(context: Context): Promise<void> {
+  const { wallet, policy, records, nowMs, secret } = context
+  const put = (record: PolicyRecord): Operation => ({
+    type: records.has(`${record.of}/${record.record.id}`) ? 'update' : 'create',
+    record,
+    revision: 0,
+  })
+  const temporary = { scope: { org: 'red' }, effect: 'allow', expiresAt: nowMs + 5000 } as const
+  const guest = { kind: 'service-account', id: 'red/guest' } as const
+  const permissions = [policy.personalPermission()]
+  await change(context, wallet.of(nameOf(ADA)) ?? secret, [
+    put({ of: guest.kind, record: { id: guest.id, title: '', disabled: false, deleted: false } }),
+    put({
+      of: 'binding',
+      record: { ...temporary, id: 'red/guest', principal: guest, role: 'ProjectViewer' },
+    }),
+    put({
+      of: 'binding',
+      record: { ...temporary, id: 'red/stand-in', principal: CY, role: 'OrgAdmin' },
+    }),
+    put({
+      of: 'guardrail',
+      record: { id: 'red/g', scope: temporary.scope, kind: 'deny', permissions },
+    }),
+  ])
+  await createKey(context, wallet.of(nameOf(CY)) ?? secret, nameOf(guest))
 }
 
 /** Keeps the access token, and returns the refresh token. */
@@ -232,6 +263,7 @@ export const CREDENTIAL_OPERATIONS: Operations = {
   replaceKey: [3, replaceKey],
   createCredential: [4, createCredential],
   switchAccount: [0.2, switchAccount],
+  switchAccountTemporarily: [0.2, switchAccountTemporarily],
   listCredentials: [1, (context) => context.connect().tokens.credentials(anyPrincipal(context))],
   exchange: [4, exchange],
   delegate: [1, delegate],

@@ -10,6 +10,7 @@ import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
+import { MAX_CALL_STEPS, withinSteps } from '../../core/iam/step-limit.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
 import { type ServerClock, sleep } from '../../rpc/clock.ts'
@@ -76,6 +77,11 @@ const NO_PRINCIPAL = new Status(
 /** Never sent: a denial that rests on a copy of the policy which may lack a new grant. */
 const UNCONFIRMED = new Status(Code.PERMISSION_DENIED, 'iam: denied')
 
+const MAX_STEPS_PER_ORG = MAX_CALL_STEPS / 10
+const TOO_COSTLY = new Status(
+  Code.INVALID_ARGUMENT,
+  'iam: invalid: the operations of this request take too long to authorize together; send fewer of them in one request',
+)
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 const RATE_RETRY_MS = 200
 /** With more open streams, permissions that depend on the time are checked less often. */
@@ -194,8 +200,15 @@ export class IamGate implements Gate, Authorizer {
       if (org !== undefined)
         scopes.set(`${org}/${project ?? ''}`, { org, ...(project && { project }) })
     }
-    return [...scopes.values()].filter((scope) =>
-      this.allows(call, { action, resource: { ...resource, ...scope } }),
+    const isAllowed = (scope: Scope): boolean =>
+      this.allows(call, { action, resource: { ...resource, ...scope } })
+    // Any org can bind roles to the caller. Each has its own limit, so that its rules cannot use up the steps of the others.
+    return [...Map.groupBy(scopes.values(), ({ org }) => org).values()].flatMap((ofOrg) =>
+      withinSteps(
+        MAX_STEPS_PER_ORG,
+        () => ofOrg.filter(isAllowed),
+        () => [],
+      ),
     )
   }
 
@@ -304,16 +317,21 @@ export class IamGate implements Gate, Authorizer {
       return audited(() => authenticatedRecord(call, caller, nowMs)) ? undefined : AUDIT_FULL
     }
     const records: (() => AuditRecord)[] = []
-    for (const access of required) {
-      const query = this.#toRequest(call, access, nowMs)
-      const decision = decide(snapshot, query)
-      if (!decision.allowed) {
-        if (!isFinal) return UNCONFIRMED
-        this.#audit.recordDenied(decisionRecord(call, query, decision))
-        return permissionDenied(call, query, access.target)
+    const decideAll = (): Rejection => {
+      for (const access of required) {
+        const query = this.#toRequest(call, access, nowMs)
+        const decision = decide(snapshot, query)
+        if (!decision.allowed) {
+          if (!isFinal) return UNCONFIRMED
+          this.#audit.recordDenied(decisionRecord(call, query, decision))
+          return permissionDenied(call, query, access.target)
+        }
+        records.push(() => decisionRecord(call, query, decision))
       }
-      records.push(() => decisionRecord(call, query, decision))
+      return undefined
     }
+    const rejection = withinSteps(MAX_CALL_STEPS, decideAll, () => TOO_COSTLY)
+    if (rejection !== undefined) return rejection
     // Nothing is recorded as allowed until the whole request is.
     if (!records.every((record, i) => audited(record, required[i]?.unsampled))) return AUDIT_FULL
     return undefined

@@ -5,8 +5,8 @@
  */
 
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
-import { compileCeiling, decide } from '../../core/iam/decide.ts'
-import { disclose } from '../../core/iam/disclosure.ts'
+import { compileCached, decide } from '../../core/iam/decide.ts'
+import { disclose, mayShowRestriction } from '../../core/iam/disclosure.ts'
 import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import { parseResource } from '../../core/iam/resource-id.ts'
@@ -87,7 +87,7 @@ export class RequestParser {
     const own = self ? callerOf(this.#call)?.ceiling : undefined
     const requested = scope ? this.#parseScope(scope) : undefined
     // Both must allow the request, so the requested scope decides unless the caller's own excludes it.
-    const isExcluded = own && requested && !compileCeiling(own).matches(request, false)
+    const isExcluded = own && requested && !compileCached(own).matches(request, false)
     const ceiling = isExcluded ? own : (requested ?? own)
     return ceiling === undefined ? request : { ...request, ceiling }
   }
@@ -131,7 +131,7 @@ export class RequestParser {
 
   /** As much of a decision by `snapshot` as the caller may see. */
   reveal(request: AuthorizationRequest, decision: Decision, snapshot = this.#snapshot): Decision {
-    if (decision.allowed || decision.rule === undefined || this.isTrusted(request)) return decision
+    if (!mayShowRestriction(decision) || this.isTrusted(request)) return decision
     return disclose(snapshot, request, decision)
   }
 

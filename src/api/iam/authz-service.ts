@@ -8,6 +8,7 @@ import type { Outcome } from '../../core/iam/outcome.ts'
 import { Tenancy } from '../../core/iam/policy/tenancy.ts'
 import { whatCan, whoCan } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
+import { MAX_CALL_STEPS, withinSteps } from '../../core/iam/step-limit.ts'
 import type { AuthorizationRequest, Decision } from '../../core/iam/types.ts'
 import { MAX_BATCH, mapField, wirePrincipal } from '../../formats/iam/fields.ts'
 import {
@@ -111,13 +112,17 @@ export function authzService(
         const snapshot = await snapshotFor(policy, consistency)
         if (snapshot instanceof Status) return snapshot
         const parser = new RequestParser(call, snapshot, policy, audit)
-        const parsed = parser.parseAll('requests', requests)
-        if (parsed instanceof Status) return parsed
-        const decisions = parsed.map((each) => decide(snapshot, each))
-        if (!auditDecisions(audit, call, parsed, decisions)) return AUDIT_FULL
-        const revision = BigInt(snapshot.revision)
-        const shown = parsed.map((each, index) => parser.reveal(each, decisions[index] as Decision))
-        return { responses: shown.map((each) => wireDecision(each, revision)) }
+        return answerBatch('requests', () => {
+          const parsed = parser.parseAll('requests', requests)
+          if (parsed instanceof Status) return parsed
+          const decisions = parsed.map((each) => decide(snapshot, each))
+          if (!auditDecisions(audit, call, parsed, decisions)) return AUDIT_FULL
+          const revision = BigInt(snapshot.revision)
+          const shown = parsed.map((each, index) =>
+            parser.reveal(each, decisions[index] as Decision),
+          )
+          return { responses: shown.map((each) => wireDecision(each, revision)) }
+        })
       }),
 
     explain: (request, call) =>
@@ -194,27 +199,35 @@ export function authzService(
           return changeErrorStatus(validated)
         }
         const simulated = policy.records.preview(validated.draft)
-        const before = parser.parseAll('questions', questions)
-        if (before instanceof Status) return before
-        // The change may move keys to another project.
-        const tenancy = new Tenancy(validated.draft.all('project'))
-        const after = new RequestParser(call, current, tenancy, audit).parseAll(
-          'questions',
-          questions,
-        )
-        if (after instanceof Status) return after
-        const answer = (snapshot: Snapshot, request: AuthorizationRequest) =>
-          wireDecision(parser.reveal(request, decide(snapshot, request), snapshot))
-        const answers = before.map((each, index) => ({
-          before: answer(current, each),
-          after: answer(simulated, after[index] as AuthorizationRequest),
-        }))
-        return { answers }
+        return answerBatch('questions', () => {
+          const before = parser.parseAll('questions', questions)
+          if (before instanceof Status) return before
+          // The change may move keys to another project.
+          const tenancy = new Tenancy(validated.draft.all('project'))
+          const after = new RequestParser(call, current, tenancy, audit).parseAll(
+            'questions',
+            questions,
+          )
+          if (after instanceof Status) return after
+          const answer = (snapshot: Snapshot, request: AuthorizationRequest) =>
+            wireDecision(parser.reveal(request, decide(snapshot, request), snapshot))
+          const answers = before.map((each, index) => ({
+            before: answer(current, each),
+            after: answer(simulated, after[index] as AuthorizationRequest),
+          }))
+          return { answers }
+        })
       }),
 
     watchPolicy: watchPolicy(policy),
   })
 }
+
+/** Runs `answer`, which makes many decisions, unless they take too many steps together. */
+const answerBatch = <T>(field: string, answer: () => T | Status): T | Status =>
+  withinSteps(MAX_CALL_STEPS, answer, () =>
+    invalid(field, 'take too long to decide together; send fewer of them in one call'),
+  )
 
 /** Returns a snapshot with the requested consistency. */
 async function snapshotFor(

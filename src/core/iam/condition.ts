@@ -7,6 +7,7 @@
 import { isInNetwork, parseIp, parseIpNetwork } from '../../base/ip.ts'
 import { MalformedPolicy } from './pattern.ts'
 import { formatId } from './resource-id.ts'
+import { charge, stepsToCompare } from './step-limit.ts'
 import type {
   AuthorizationRequest,
   Condition,
@@ -78,13 +79,17 @@ function compileTemplate(text: string): (request: AuthorizationRequest) => strin
     for (const part of parts) {
       const value = typeof part === 'string' ? part : part(request)
       if (value === undefined) return undefined
-      result += String(value)
+      const piece = String(value)
+      charge(1 + piece.length)
+      result += piece
     }
     return result
   }
 }
 
 const MAX_VALUES = 256
+/** The steps that it takes to parse an address or a condition key. */
+const STEPS_TO_PARSE = 20
 const DAY_MINUTES = 1_440
 const MINUTE_MS = 60_000
 
@@ -131,7 +136,9 @@ function compareStrings(
   matches: (value: string, text: string) => boolean,
 ): CompiledCondition {
   const readers = checkValueCount(operands).map(compileTemplate)
+  const steps = stepsToCompare(operands)
   return (request) => {
+    charge(steps)
     const value = read(request)
     if (typeof value !== 'string') return 'unknown'
     let found: Truth = 'false'
@@ -164,6 +171,7 @@ function compareAddresses(operands: readonly string[], read: KeyReader): Compile
     )
   })
   return (request) => {
+    charge(STEPS_TO_PARSE + networks.length)
     const value = read(request)
     const address = typeof value === 'string' ? parseIp(value) : undefined
     if (address === undefined) return 'unknown'
@@ -203,6 +211,7 @@ export function matchesGlob(value: string, pattern: string): boolean {
   let star = -1
   let resume = 0
   while (offset < value.length) {
+    charge(1)
     if (p < pattern.length && pattern[p] === '*') {
       star = p++
       resume = offset
@@ -284,6 +293,7 @@ function combine(
   otherwise: Truth,
 ): CompiledCondition {
   return (request) => {
+    charge(operands.length)
     let truth = otherwise
     for (const operand of operands) {
       const result = operand(request)
@@ -299,6 +309,7 @@ export function missingKeys(
   condition: Condition,
   request: AuthorizationRequest,
 ): readonly string[] {
+  charge(STEPS_TO_PARSE)
   if ('all' in condition) return condition.all.flatMap((each) => missingKeys(each, request))
   if ('any' in condition) return condition.any.flatMap((each) => missingKeys(each, request))
   if ('not' in condition) return missingKeys(condition.not, request)
@@ -319,6 +330,7 @@ export function testsPrincipal(condition: Condition): boolean {
 /** `true` or `false` if that is the result for every request of the principal, at any time; otherwise `unknown`. */
 export function evaluateForPrincipal(condition: Condition, principal: PrincipalRef): Truth {
   const request = { principal, action: '', resource: { kind: '', id: '' }, context: { nowMs: 0 } }
+  charge(JSON.stringify(condition).length)
   return compileCondition(withoutRequest(condition))(request)
 }
 

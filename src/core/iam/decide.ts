@@ -8,15 +8,22 @@
  * 5. Otherwise it is denied by default.
  *
  * A key range is allowed only if every key in it is. For IAM's own actions, steps 1 and 2 skip
- * restrictions that a lower administrative level imposed (see `restrictions.ts`).
+ * restrictions that a lower administrative level imposed (see `restrictions.ts`), and step 4 checks
+ * from the system down. A request whose evaluation takes too many steps is denied (see `step-limit.ts`).
  */
 
 import { isAction, isResource } from './pattern.ts'
-import { applicableDenies, applicableGuardrails, isIamAction } from './restrictions.ts'
+import {
+  applicableDenies,
+  applicableGuardrails,
+  highestAllow,
+  isIamAction,
+} from './restrictions.ts'
 import { type CompiledGuardrail, type Grant, PermissionSet } from './rules.ts'
 import { hashScopePath, newScopeHashes } from './scope-hash.ts'
 import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
+import { MAX_DECISION_STEPS, withinSteps } from './step-limit.ts'
 import type { AuthorizationRequest, Decision, Permission } from './types.ts'
 
 /** Scratch space that avoids allocation. Safe to share because `decide` is synchronous. */
@@ -29,26 +36,33 @@ const scratchHashes = newScopeHashes()
  */
 export function decide(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   if (!isAction(request.action) || !isResource(request.resource)) return snapshot.malformed
-  const isRange = request.resource.end !== undefined
-  // The fast path handles neither ranges nor exemptions.
-  let guardrail = isRange ? findGuardrailSlow(snapshot, request) : findGuardrail(snapshot, request)
-  if (guardrail !== undefined && !isRange && isIamAction(request.action)) {
-    guardrail = findGuardrailSlow(snapshot, request)
-  }
-  if (guardrail !== undefined) return guardrail.decision(snapshot.revision)
+  return withinSteps(
+    MAX_DECISION_STEPS,
+    () => evaluate(snapshot, request),
+    () => snapshot.tooCostly,
+  )
+}
+
+function evaluate(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   const { table, revision } = snapshot
+  // For IAM's own actions, no rule of a level below the caller's is even evaluated. A tenant could otherwise lock its superiors
+  // out, with rules that use up the steps of their decisions.
+  const isIam = isIamAction(request.action)
+  const isSlow = isIam || request.resource.end !== undefined
+  const guardrail = isSlow ? findGuardrailSlow(snapshot, request) : findGuardrail(snapshot, request)
+  if (guardrail !== undefined) return guardrail.decision(revision)
   const rowOffset = snapshot.offsetOf(request.principal)
   hashScopePath(request.resource, scratchHashes)
-  let deny = isRange
+  const deny = isSlow
     ? findDenySlow(snapshot, request)
     : table.findMatch(rowOffset, 'deny', scratchHashes, request)
-  if (deny !== undefined && !isRange && isIamAction(request.action))
-    deny = findDenySlow(snapshot, request)
   if (deny !== undefined) return deny.decision(revision)
-  if (request.ceiling !== undefined && !compileCeiling(request.ceiling).matches(request, false)) {
+  if (request.ceiling !== undefined && !compileCached(request.ceiling).matches(request, false)) {
     return snapshot.tokenCeiling
   }
-  const allow = table.findMatch(rowOffset, 'allow', scratchHashes, request)
+  const allow = isIam
+    ? highestAllow(snapshot, request)
+    : table.findMatch(rowOffset, 'allow', scratchHashes, request)
   return allow?.decision(revision) ?? snapshot.noPermission
 }
 
@@ -80,14 +94,14 @@ function findGuardrail(
   return undefined
 }
 
-/** Compiled token scopes, reused across requests. */
-const ceilings = new WeakMap<readonly Permission[], PermissionSet>()
+const compiledSets = new WeakMap<readonly Permission[], PermissionSet>()
 
-export function compileCeiling(ceiling: readonly Permission[]): PermissionSet {
-  let compiled = ceilings.get(ceiling)
+/** Compiles a token's scope or a record's permissions, once for as long as that array exists. */
+export function compileCached(permissions: readonly Permission[]): PermissionSet {
+  let compiled = compiledSets.get(permissions)
   if (compiled === undefined) {
-    compiled = new PermissionSet(ceiling)
-    ceilings.set(ceiling, compiled)
+    compiled = new PermissionSet(permissions)
+    compiledSets.set(permissions, compiled)
   }
   return compiled
 }

@@ -3,11 +3,12 @@
  * the answer must not show the restrictions of other tenants.
  */
 
-import { compileCeiling } from './decide.ts'
+import { compileCached } from './decide.ts'
 import { areNested } from './policy/escalation.ts'
 import { scopeOfId } from './policy/records.ts'
-import { allowingLevel } from './restrictions.ts'
+import { highestAllow } from './restrictions.ts'
 import type { Snapshot } from './snapshot.ts'
+import { MAX_DECISION_STEPS, withinSteps } from './step-limit.ts'
 import type { AuthorizationRequest, Decision, PrincipalRef } from './types.ts'
 
 /** Whether a binding or guardrail belongs to the system, or to a tenant in which the principal has a role. */
@@ -23,6 +24,10 @@ export function isKnownTo(
   return allows.some(({ scope }) => scope.org === place.org && areNested(scope, place))
 }
 
+/** Whether a decision names a restriction, or may have spent its steps on one. */
+export const mayShowRestriction = ({ allowed, rule, reason }: Decision): boolean =>
+  !allowed && (rule !== undefined || reason === 'too-costly')
+
 /** A request that no binding allows gets the same answer whether or not a restriction also forbids it. */
 export function disclose(
   snapshot: Snapshot,
@@ -30,9 +35,11 @@ export function disclose(
   decision: Decision,
 ): Decision {
   const { principal, ceiling, context } = request
-  if (decision.allowed || decision.rule === undefined) return decision
-  if (ceiling && !compileCeiling(ceiling).matches(request, false)) return snapshot.tokenCeiling
-  if (allowingLevel(snapshot, request) === Number.POSITIVE_INFINITY) return snapshot.noPermission
-  if (isKnownTo(snapshot, principal, decision.rule, context.nowMs)) return decision
+  if (!mayShowRestriction(decision)) return decision
+  if (ceiling && !compileCached(ceiling).matches(request, false)) return snapshot.tokenCeiling
+  const isUnbound = () => highestAllow(snapshot, request) === undefined
+  if (withinSteps(MAX_DECISION_STEPS, isUnbound, () => false)) return snapshot.noPermission
+  if (decision.rule === undefined || isKnownTo(snapshot, principal, decision.rule, context.nowMs))
+    return decision
   return { ...decision, rule: undefined, role: undefined }
 }

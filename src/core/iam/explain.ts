@@ -4,7 +4,7 @@
 
 import { deepCopy } from '../../base/deep-copy.ts'
 import { missingKeys } from './condition.ts'
-import { compileCeiling, decide } from './decide.ts'
+import { compileCached, decide } from './decide.ts'
 import { grantsAbove } from './grants.ts'
 import { formatId } from './resource-id.ts'
 import { type ApplicableRule, applicableDenies, applicableGuardrails } from './restrictions.ts'
@@ -17,6 +17,7 @@ import {
   type PermissionSet,
 } from './rules.ts'
 import type { Snapshot } from './snapshot.ts'
+import { charge, MAX_CALL_STEPS, withinSteps } from './step-limit.ts'
 import type {
   AuthorizationRequest,
   Condition,
@@ -51,11 +52,27 @@ export interface Explanation {
 }
 
 const MAX_LISTED_SUBRANGES = 10
+const TOO_COSTLY =
+  'the rules that apply take too long to evaluate; use fewer or smaller bindings, roles and guardrails, or simpler conditions'
 
 /** Decides a request as `decide` does, and also returns the rules considered and what would change the decision. */
 export function explain(snapshot: Snapshot, request: AuthorizationRequest): Explanation {
   const decision = decide(snapshot, request)
   if (decision.reason === 'malformed') return { decision, considered: [], changes: [] }
+  const unexplained = { decision, considered: [], changes: [TOO_COSTLY] }
+  if (decision.reason === 'too-costly') return unexplained
+  return withinSteps(
+    MAX_CALL_STEPS,
+    () => explainDecision(snapshot, request, decision),
+    () => unexplained,
+  )
+}
+
+function explainDecision(
+  snapshot: Snapshot,
+  request: AuthorizationRequest,
+  decision: Decision,
+): Explanation {
   const { allows } = snapshot.grantsOf(request.principal)
   const considered = [
     ...deduplicate(applicableGuardrails(snapshot, request).map(considerGuardrail)),
@@ -148,7 +165,7 @@ function considerCeiling(request: AuthorizationRequest): ConsideredRule[] {
       scope: {},
       principal: request.principal,
       role: undefined,
-      ...matchPermissions(compileCeiling(request.ceiling), undefined, request, false),
+      ...matchPermissions(compileCached(request.ceiling), undefined, request, false),
     },
   ]
 }
@@ -179,6 +196,7 @@ function matchPermission(
   request: AuthorizationRequest,
   matchUnknown: boolean,
 ): MatchResult {
+  charge(permission.actionSteps)
   if (!permission.actions.some((pattern) => pattern.matches(request.action))) return 'action'
   if (!matchesResource(permission, request, matchUnknown)) return 'resource'
   return conditionHolds(permission.condition, request, matchUnknown) ? 'fits' : 'condition'

@@ -5,6 +5,7 @@
 
 import type { Grant } from './rules.ts'
 import { isInScope, type ScopeHashes } from './scope-hash.ts'
+import { chargeCallForListing } from './step-limit.ts'
 import type { AuthorizationRequest, Effect, ResourceRef, Scope } from './types.ts'
 
 /** The offset of two empty rows, for principals without grants. */
@@ -185,6 +186,7 @@ export class GrantIndex {
   /** `principals` are a principal and its groups. */
   effectiveGrants(principals: readonly number[]): EffectiveGrants {
     const grants = principals.flatMap((principal) => this.directGrants(principal))
+    chargeCallForListing(principals.length + grants.length)
     return {
       allows: grants.filter(({ denies }) => !denies),
       denies: grants.filter(({ denies }) => denies),

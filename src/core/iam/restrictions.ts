@@ -12,6 +12,7 @@ import type { CompiledGuardrail, Grant } from './rules.ts'
 import { isInScope } from './scope-hash.ts'
 import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
+import { chargeCallForListing } from './step-limit.ts'
 import type {
   AuthorizationRequest,
   Binding,
@@ -42,11 +43,19 @@ export function ownershipFor(level: number, scope: Scope): Ownership {
   return owner < levelOf(scope) ? { imposedBy: OWNERS[owner] as 'system' | 'org' } : {}
 }
 
-/** The highest level (lowest number) among the bindings that allow a request; `Infinity` if none does. */
+/** Returns the grant of the highest level (lowest number) that allows a request. It evaluates no grant of a lower level than that. */
+export const highestAllow = (
+  snapshot: Snapshot,
+  request: AuthorizationRequest,
+): Grant | undefined =>
+  grantsAbove(snapshot.grantsOf(request.principal).allows, request.resource)
+    .toSorted((a, b) => grantLevel(a.binding) - grantLevel(b.binding))
+    .find((grant) => grant.matches(request))
+
+/** The highest level among the bindings that allow a request; `Infinity` if none does. */
 export function allowingLevel(snapshot: Snapshot, request: AuthorizationRequest): number {
-  return grantsAbove(snapshot.grantsOf(request.principal).allows, request.resource)
-    .filter((grant) => grant.matches(request))
-    .reduce((level, { binding }) => Math.min(level, grantLevel(binding)), Number.POSITIVE_INFINITY)
+  const grant = highestAllow(snapshot, request)
+  return grant === undefined ? Number.POSITIVE_INFINITY : grantLevel(grant.binding)
 }
 
 /** Only IAM's own actions are ever exempt from a restriction. */
@@ -90,6 +99,7 @@ function withoutExempt<Rule>(
   snapshot: Snapshot,
   request: AuthorizationRequest,
 ): ApplicableRule<Rule>[] {
+  chargeCallForListing(rules.length)
   if (rules.length === 0 || !isIamAction(request.action)) return rules
   const level = allowingLevel(snapshot, request)
   return rules.filter(({ rule }) => !isExempt(recordOf(rule), request.action, level))
@@ -129,6 +139,7 @@ function deniesAt(
     return grantsAbove(denies, request.resource).map((rule) => ({ rule, request }))
   }
   const subranges = subrangeRequests(request)
+  chargeCallForListing(denies.length * subranges.length)
   return denies.flatMap((rule) => {
     const { scope } = rule.binding
     const target = isInScope(request.resource, scope) ? [request] : [request, ...subranges]

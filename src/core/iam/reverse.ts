@@ -10,6 +10,7 @@ import type { Grant } from './rules.ts'
 import { isInScope } from './scope-hash.ts'
 import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
+import { MAX_CALL_STEPS, withinSteps } from './step-limit.ts'
 import { parseSubject, subjectOf } from './token/claims.ts'
 import type {
   AuthorizationRequest,
@@ -47,19 +48,20 @@ export function whoCan(
   const weight = 1 + (request.subranges?.().length ?? 0) / SUBRANGES_PER_DECISION
   let decisions = 0
   let next = after
-  for (const name of smallestAfter(
-    after,
-    candidateNames(snapshot, request.resource),
-    MAX_DECISIONS_PER_PAGE + 1,
-  )) {
-    if (decisions >= MAX_DECISIONS_PER_PAGE || principals.length === limit)
-      return { principals, next }
-    next = name
-    decisions += weight
-    const principal = parseSubject(name) as PrincipalRef
-    if (decide(snapshot, { ...request, principal }).allowed) principals.push(principal)
+  const candidates = candidateNames(snapshot, request.resource)
+  const names = smallestAfter(after, candidates, MAX_DECISIONS_PER_PAGE + 1)
+  const fillPage = (): WhoCan => {
+    for (const name of names) {
+      if (decisions >= MAX_DECISIONS_PER_PAGE || principals.length === limit)
+        return { principals, next }
+      const principal = parseSubject(name) as PrincipalRef
+      if (decide(snapshot, { ...request, principal }).allowed) principals.push(principal)
+      next = name
+      decisions += weight
+    }
+    return { principals, next: undefined }
   }
-  return { principals, next: undefined }
+  return withinSteps(MAX_CALL_STEPS, fillPage, () => ({ principals, next }))
 }
 
 function* candidateNames(snapshot: Snapshot, resource: ResourceRef): Iterable<string> {

@@ -3,6 +3,7 @@
 import { type CompiledCondition, compileCondition } from './condition.ts'
 import { ActionPattern, MalformedPolicy, ResourcePattern } from './pattern.ts'
 import { hashScope } from './scope-hash.ts'
+import { charge, stepsToCompare } from './step-limit.ts'
 import type {
   AuthorizationRequest,
   Binding,
@@ -15,6 +16,7 @@ import type {
 
 const MAX_PERMISSIONS = 1_000
 const MAX_PATTERNS = 1_000
+const STEPS_TO_PARSE_PATTERNS = 20
 /** Clients choose the actions, so the cache must be bounded. */
 const MAX_CACHED_ACTIONS = 1_024
 
@@ -23,6 +25,9 @@ export interface CompiledPermission {
   readonly actions: readonly ActionPattern[]
   readonly resources: readonly ResourcePattern[]
   readonly condition: CompiledCondition | undefined
+  /** The steps that it takes to compare an action with all action patterns, and a resource with all resource patterns. */
+  readonly actionSteps: number
+  readonly resourceSteps: number
 }
 
 export function compilePermission(source: Permission): CompiledPermission {
@@ -39,6 +44,8 @@ export function compilePermission(source: Permission): CompiledPermission {
     actions: actions.map((text) => new ActionPattern(text)),
     resources: resources.map((text) => new ResourcePattern(text)),
     condition: condition && compileCondition(condition),
+    actionSteps: stepsToCompare(actions),
+    resourceSteps: stepsToCompare(resources),
   }
 }
 
@@ -46,15 +53,19 @@ export function compilePermission(source: Permission): CompiledPermission {
 export class PermissionSet {
   readonly all: readonly CompiledPermission[]
   readonly #byAction = new Map<string, readonly CompiledPermission[]>()
+  readonly #actionSteps: number
 
   constructor(sources: readonly Permission[]) {
     if (sources.length > MAX_PERMISSIONS) {
       throw new MalformedPolicy(`at most ${MAX_PERMISSIONS} permissions are allowed`)
     }
     this.all = sources.map(compilePermission)
+    this.#actionSteps = this.all.reduce((steps, { actionSteps }) => steps + actionSteps, 0)
   }
 
   forAction(action: string): readonly CompiledPermission[] {
+    // A hit counts too, because a decision must not depend on what this node has cached.
+    charge(this.#actionSteps)
     const cached = this.#byAction.get(action)
     if (cached !== undefined) return cached
     const found = this.all.filter(({ actions }) =>
@@ -82,10 +93,11 @@ export class PermissionSet {
 
 /** `matchPartial`: whether matching part of a range is enough, as it is for a deny. */
 export function matchesResource(
-  { resources }: CompiledPermission,
+  { resources, resourceSteps }: CompiledPermission,
   { resource }: AuthorizationRequest,
   matchPartial: boolean,
 ): boolean {
+  charge(resourceSteps)
   for (let i = 0; i < resources.length; i++) {
     const pattern = resources[i] as ResourcePattern
     if (matchPartial ? pattern.intersects(resource) : pattern.matches(resource)) return true
@@ -212,14 +224,15 @@ export function covers(
   action: string,
   resource: string,
 ): boolean {
-  const [actions, resources] = [new ActionPattern(action), new ResourcePattern(resource)]
-  return permissions.some(
-    (each) =>
-      (EXPLICIT_ONLY.includes(action)
-        ? each.source.actions.includes(action)
-        : each.actions.some((pattern) => pattern.covers(actions))) &&
-      each.resources.some((pattern) => pattern.covers(resources)),
-  )
+  const [actions, resources] = parsePatterns(action, resource)
+  return permissions.some((each) => {
+    charge(each.actionSteps)
+    const hasAction = EXPLICIT_ONLY.includes(action)
+      ? each.source.actions.includes(action)
+      : each.actions.some((pattern) => pattern.covers(actions))
+    if (hasAction) charge(each.resourceSteps)
+    return hasAction && each.resources.some((pattern) => pattern.covers(resources))
+  })
 }
 
 /** Whether a permission includes anything that the patterns match. */
@@ -228,10 +241,16 @@ export function overlaps(
   action: string,
   resource: string,
 ): boolean {
-  const [actions, resources] = [new ActionPattern(action), new ResourcePattern(resource)]
-  return permissions.some(
-    (each) =>
-      each.actions.some((pattern) => pattern.overlaps(actions)) &&
-      each.resources.some((pattern) => pattern.overlaps(resources)),
-  )
+  const [actions, resources] = parsePatterns(action, resource)
+  return permissions.some((each) => {
+    charge(each.actionSteps)
+    const hasAction = each.actions.some((pattern) => pattern.overlaps(actions))
+    if (hasAction) charge(each.resourceSteps)
+    return hasAction && each.resources.some((pattern) => pattern.overlaps(resources))
+  })
+}
+
+function parsePatterns(action: string, resource: string): [ActionPattern, ResourcePattern] {
+  charge(action.length + resource.length + STEPS_TO_PARSE_PATTERNS)
+  return [new ActionPattern(action), new ResourcePattern(resource)]
 }

@@ -48,6 +48,7 @@ export class Snapshot {
   readonly noPermission: Decision
   readonly tokenCeiling: Decision
   readonly malformed: Decision
+  readonly tooCostly: Decision
   readonly #compiled: CompiledPolicy
   readonly #withGroups = (principal: number) => this.principals.withGroups(principal)
 
@@ -64,6 +65,7 @@ export class Snapshot {
     this.noPermission = createDenial('no-permission', revision)
     this.tokenCeiling = createDenial('token-ceiling', revision)
     this.malformed = createDenial('malformed', revision)
+    this.tooCostly = createDenial('too-costly', revision)
   }
 
   get principals(): PrincipalIndex {

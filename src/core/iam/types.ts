@@ -159,6 +159,8 @@ export type DecisionReason =
   | 'no-permission'
   /** The request's action or resource is syntactically invalid. */
   | 'malformed'
+  /** The rules that apply to the request take too long to evaluate. */
+  | 'too-costly'
 
 /** Decisions are cached per rule and revision, so evaluation does not allocate. */
 export interface Decision {

@@ -15,7 +15,13 @@ import { Draft } from './record-source.ts'
 import { type PolicyRecord, type RecordKind, scopeOfId } from './records.ts'
 import { requirementsOf } from './requirements.ts'
 import type { PolicyStore } from './store.ts'
-import { ChangeRejected, checkReferences, checkUnowned, validateRecord } from './validate.ts'
+import {
+  ChangeRejected,
+  checkReferences,
+  checkUnowned,
+  validateRecord,
+  withinCallSteps,
+} from './validate.ts'
 
 export type Operation =
   | { readonly type: 'create'; readonly record: PolicyRecord }
@@ -43,10 +49,12 @@ export function validateChange(
 ): ChangeOutcome {
   const draft = new Draft(store)
   const guard = grantor && new EscalationGuard(grantor, store)
-  let index: number | undefined = 0
+  let index: number | undefined
   try {
-    for (; index < operations.length; index++)
-      applyOperation(operations[index] as Operation, store, draft, guard)
+    withinCallSteps(() => {
+      for (index = 0; index < operations.length; index++)
+        applyOperation(operations[index] as Operation, store, draft, guard)
+    })
     index = undefined
     checkReferences(draft)
     checkAdministratorRemains(store, draft)

@@ -18,7 +18,7 @@ import {
   requirementsToLockOut,
   requirementsToUse,
 } from './requirements.ts'
-import { ChangeRejected } from './validate.ts'
+import { ChangeRejected, withinCallSteps } from './validate.ts'
 
 const UNSCOPED = [{ actions: ['*', ...Object.values(ESCALATION_ACTIONS)], resources: ['*'] }]
 
@@ -97,8 +97,10 @@ export function checkRevocation(
   action: string,
 ): Outcome<undefined> {
   if (isPrincipal(principal)(grantor.principal)) return success(undefined)
-  const needed = requirementsToLockOut(principal, action, { records, nowMs: grantor.nowMs })
-  return catchRejection(() => requireAll(records, grantor, needed))
+  const context = { records, nowMs: grantor.nowMs }
+  return catchRejection(() =>
+    requireAll(records, grantor, requirementsToLockOut(principal, action, context)),
+  )
 }
 
 /** The caller who configures an OIDC issuer can log in as any of its subjects. */
@@ -132,7 +134,7 @@ function requireAll(
 
 function catchRejection(check: () => void): Outcome<undefined> {
   try {
-    check()
+    withinCallSteps(check)
     return success(undefined)
   } catch (error) {
     if (!(error instanceof ChangeRejected)) throw error

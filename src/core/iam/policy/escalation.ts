@@ -5,7 +5,7 @@
  */
 
 import { evaluateForPrincipal, testsPrincipal } from '../condition.ts'
-import { decide } from '../decide.ts'
+import { compileCached, decide } from '../decide.ts'
 import { grantsAbove } from '../grants.ts'
 import { parseId } from '../resource-id.ts'
 import {
@@ -23,17 +23,22 @@ import {
   overlaps,
 } from '../rules.ts'
 import type { Snapshot } from '../snapshot.ts'
+import { charge } from '../step-limit.ts'
 import type {
   AuthorizationRequest,
   Binding,
+  Guardrail,
   Permission,
   PrincipalRef,
   ResourceRef,
   Scope,
 } from '../types.ts'
-import type { RecordSource } from './record-source.ts'
+import { permissionsOf, type RecordSource } from './record-source.ts'
 import { scopeOfId } from './records.ts'
 import { ChangeRejected } from './validate.ts'
+
+/** The steps that it takes to filter and copy one binding or guardrail. */
+const STEPS_PER_RULE = 10
 
 /** The caller who makes a change. */
 export interface Grantor {
@@ -69,9 +74,12 @@ export interface Requirement {
 export const effectiveExpiry = ({ expiresAt, breakGlass }: Binding): number =>
   breakGlass || expiresAt === undefined ? Number.POSITIVE_INFINITY : expiresAt
 
-/** A restriction that applies to the caller but might not apply to another principal. */
+/** When a restriction ends. Whoever removes it must hold the permission to do so until then. */
+export const endOf = (restriction: Restriction): number =>
+  'kind' in restriction ? Number.POSITIVE_INFINITY : effectiveExpiry(restriction)
+
+/** A part of a restriction that applies to the caller but might not apply to another principal. */
 interface Limit {
-  readonly restriction: Restriction
   readonly restricts: (action: string, resource: string) => boolean
   /** Whether it certainly applies to this account, too. */
   readonly appliesTo?: (account: PrincipalRef) => boolean
@@ -80,7 +88,10 @@ interface Limit {
 export class EscalationGuard {
   readonly #grantor: Grantor
   readonly #allows: readonly Grant[]
-  readonly #limits: readonly Limit[]
+  /** The caller's denies, and the guardrails that may treat it differently from others, by the org of their scope. */
+  readonly #restrictions: ReadonlyMap<string | undefined, readonly Restriction[]>
+  readonly #limits = new Map<Restriction, readonly Limit[]>()
+  readonly #records: RecordSource
   readonly #ceiling: readonly CompiledPermission[] | undefined
 
   /** `records` are those that the grantor's snapshot was compiled from. */
@@ -90,14 +101,12 @@ export class EscalationGuard {
     this.#grantor = grantor
     this.#allows = allows.filter((grant) => isLive(grant) && grant.condition === undefined)
     this.#ceiling = grantor.ceiling?.map(compilePermission)
-    this.#limits = [
-      ...denies.filter(isLive).map(({ binding, role }) => ({
-        restriction: binding,
-        restricts: (action: string, resource: string) =>
-          overlaps(role.permissions.all, action, resource),
-      })),
-      ...guardrailLimits(records, grantor.principal),
+    this.#records = records
+    const restrictions = [
+      ...denies.filter(isLive).map(({ binding }) => binding),
+      ...records.all('guardrail').filter(({ permissions }) => permissions.some(isPersonal)),
     ]
+    this.#restrictions = Map.groupBy(restrictions, ({ scope }) => scope.org)
   }
 
   get nowMs(): number {
@@ -108,12 +117,13 @@ export class EscalationGuard {
    * Throws `ChangeRejected` unless the caller holds `required` or the escalation action `overrideAction`.
    */
   require(required: Requirement, overrideAction?: string): void {
-    const missing = this.#missing(required)
-    if (missing === undefined) return
+    // The cheap checks come first, so that a superior can always delete a restriction, however much that forbids.
     if (required.alternative && this.#missing(required.alternative) === undefined) return
     const holdsInstead = (requirement: Requirement) =>
       overrideAction !== undefined && this.holdsEscalation(overrideAction, requirement)
     if (holdsInstead(required)) return
+    const missing = this.#missing(required)
+    if (missing === undefined) return
     const { org, project } = required.scope
     const place = project !== undefined ? `${org}/${project}` : (org ?? 'the system')
     const now = { ...required, untilMs: 0 }
@@ -142,7 +152,7 @@ export class EscalationGuard {
     const { resource: _resource, ...place } = target.scope
     const request = this.#createRequest(action, { kind: 'role', id: '*', ...place })
     return applicableGuardrails(this.#grantor.snapshot, request).every(
-      ({ rule }) => !rule.forbids(request) || this.#canRemove(rule.guardrail, target.untilMs),
+      ({ rule }) => !rule.forbids(request) || this.#canRemove(rule.guardrail),
     )
   }
 
@@ -166,12 +176,12 @@ export class EscalationGuard {
     )
       return request.action
     const held = this.#granted(scope, untilMs, level)
-    const limits = this.#limits.filter(
-      ({ restriction, appliesTo }) =>
-        areNested(restriction.scope, scope) &&
-        !this.#canRemove(restriction, untilMs) &&
-        !(appliesTo && grantees?.().every(appliesTo)),
-    )
+    // The gate lets no restriction of a lower level stop a request to IAM, so such a restriction is no limit for that request.
+    const lowestLevel = request && level !== undefined ? level : Number.POSITIVE_INFINITY
+    const limits = this.#restrictionsAround(scope)
+      .filter((each) => ownerLevel(each) <= lowestLevel)
+      .flatMap((each) => this.#limitsOf(each))
+      .filter(({ appliesTo }) => !(appliesTo && grantees?.().every(appliesTo)))
     for (const { actions, resources } of permissions) {
       for (const action of actions) {
         for (const resource of resources) {
@@ -186,10 +196,36 @@ export class EscalationGuard {
     return undefined
   }
 
+  /** Returns the restrictions above, at and below a scope. Those of other orgs cost no steps, so no org can make another's changes fail. */
+  #restrictionsAround(scope: Scope): readonly Restriction[] {
+    const orgs = scope.org === undefined ? [...this.#restrictions.keys()] : [undefined, scope.org]
+    const restrictions = orgs.flatMap((org) => this.#restrictions.get(org) ?? [])
+    charge(restrictions.length)
+    return restrictions.filter((each) => areNested(each.scope, scope))
+  }
+
+  /** A restriction that the caller can remove sets no limits. */
+  #limitsOf(restriction: Restriction): readonly Limit[] {
+    charge(STEPS_PER_RULE)
+    const limits =
+      this.#limits.get(restriction) ??
+      (this.#canRemove(restriction)
+        ? []
+        : 'kind' in restriction
+          ? guardrailLimits(restriction, this.#grantor.principal)
+          : [denyLimit(permissionsOf(this.#records, restriction.role))])
+    this.#limits.set(restriction, limits)
+    return limits
+  }
+
   #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
+    charge(this.#allows.length)
     return grantsAbove(this.#allows, { ...scope, ...resourceOf(scope) })
       .filter(({ binding }) => effectiveExpiry(binding) >= untilMs && grantLevel(binding) <= level)
-      .flatMap(({ role }) => role.permissions.all)
+      .flatMap(({ role: { permissions } }) => {
+        charge(STEPS_PER_RULE + permissions.all.length)
+        return permissions.all
+      })
       .filter(({ condition }) => condition === undefined)
   }
 
@@ -197,13 +233,13 @@ export class EscalationGuard {
    * A guardrail can be removed by its own level. A deny binding needs a higher level, or it would
    * restrict no administrator.
    */
-  #canRemove(restriction: Restriction, untilMs: number): boolean {
+  #canRemove(restriction: Restriction): boolean {
     const { id } = restriction
     const kind = kindOf(restriction)
     const level = ownerLevel(restriction) - (kind === 'binding' ? 1 : 0)
     const action = `iam:${kind}:delete`
     return (
-      covers(this.#granted(scopeOfId(id), untilMs, level), action, `${kind}/${id}`) &&
+      covers(this.#granted(scopeOfId(id), endOf(restriction), level), action, `${kind}/${id}`) &&
       decide(this.#grantor.snapshot, this.#createRequest(action, { kind, id, ...scopeOfId(id) }))
         .allowed
     )
@@ -223,33 +259,35 @@ export const singlePermission = (action: string, resource: string): readonly Per
   { actions: [action], resources: [resource] },
 ]
 
+function denyLimit(denied: readonly Permission[]): Limit {
+  const { all } = compileCached(denied)
+  return { restricts: (action, resource) => overlaps(all, action, resource) }
+}
+
 /**
  * Most guardrails restrict the receiver and the grantor alike. One that tests the principal could
  * be evaded by granting.
  */
-function guardrailLimits(records: RecordSource, principal: PrincipalRef): readonly Limit[] {
-  return records.all('guardrail').flatMap((restriction) => {
-    const { kind, permissions } = restriction
-    const [passes, stops] = kind === 'deny' ? ['false', 'true'] : ['true', 'false']
-    const common = permissions
-      .filter(({ condition }) => kind === 'ceiling' && condition === undefined)
-      .map(compilePermission)
-    return permissions.flatMap((permission) => {
-      const { condition } = permission
-      if (
-        !condition ||
-        !testsPrincipal(condition) ||
-        evaluateForPrincipal(condition, principal) === passes
-      ) {
-        return []
-      }
-      const personal = [compilePermission(permission)]
-      const restricts = (action: string, resource: string): boolean =>
-        overlaps(personal, action, resource) && !covers(common, action, resource)
-      const appliesTo = (account: PrincipalRef): boolean =>
-        evaluateForPrincipal(condition, account) === stops
-      return [{ restriction, restricts, appliesTo }]
-    })
+const isPersonal = ({ condition }: Permission): boolean =>
+  condition !== undefined && testsPrincipal(condition)
+
+function guardrailLimits({ kind, permissions }: Guardrail, principal: PrincipalRef): Limit[] {
+  const [passes, stops] = kind === 'deny' ? ['false', 'true'] : ['true', 'false']
+  const { all } = compileCached(permissions)
+  const common = all.filter(({ condition }) => kind === 'ceiling' && condition === undefined)
+  return all.flatMap((permission) => {
+    const { condition } = permission.source
+    if (
+      !condition ||
+      !testsPrincipal(condition) ||
+      evaluateForPrincipal(condition, principal) === passes
+    )
+      return []
+    const restricts = (action: string, resource: string): boolean =>
+      overlaps([permission], action, resource) && !covers(common, action, resource)
+    const appliesTo = (account: PrincipalRef): boolean =>
+      evaluateForPrincipal(condition, account) === stops
+    return [{ restricts, appliesTo }]
   })
 }
 

@@ -3,14 +3,17 @@
  * new member gains the group's permissions, and removing a restriction restores what it forbade.
  */
 
+import { compileCached } from '../decide.ts'
 import { ResourcePattern } from '../pattern.ts'
 import { parseId } from '../resource-id.ts'
 import { grantLevel, levelOf, ownerLevel, type Restriction } from '../restrictions.ts'
-import { compilePermission, overlaps } from '../rules.ts'
+import { overlaps } from '../rules.ts'
+import { charge } from '../step-limit.ts'
 import type { Binding, Ownership, PrincipalRef, Scope } from '../types.ts'
 import {
   areNested,
   effectiveExpiry,
+  endOf,
   kindOf,
   type Requirement,
   singlePermission,
@@ -26,6 +29,8 @@ import {
 import { type PolicyRecord, type RecordTypes, scopeOfId } from './records.ts'
 
 const FOREVER = Number.POSITIVE_INFINITY
+/** The steps that it takes to look a record up. */
+const STEPS_PER_RECORD = 30
 
 /** The records that a change is checked against, and the time of the check. */
 export interface CheckContext {
@@ -109,9 +114,12 @@ export const requirementsToActAs = (
 const granteesOf =
   (principals: readonly PrincipalRef[], { records }: CheckContext) =>
   () =>
-    principals.flatMap((each) =>
-      each.kind === 'group' ? [...activeAccountsOf(each, records).values()] : [each],
-    )
+    principals.flatMap((each) => {
+      const accounts =
+        each.kind === 'group' ? [...activeAccountsOf(each, records).values()] : [each]
+      charge(accounts.length * STEPS_PER_RECORD)
+      return accounts
+    })
 
 /**
  * The requirements for ending a principal's access by `action`. A tenant's account that administers
@@ -128,7 +136,7 @@ export function requirementsToLockOut(
   return liveBindings([principal], 'allow', context)
     .filter(({ scope }) => levelOf(scope) < levelOf(recordScope) && areNested(scope, recordScope))
     .filter(({ role }) => {
-      const permissions = permissionsOf(context.records, role).map(compilePermission)
+      const permissions = compileCached(permissionsOf(context.records, role)).all
       return ['iam:binding:delete', 'iam:guardrail:delete'].some((each) =>
         overlaps(permissions, each, '*'),
       )
@@ -154,10 +162,11 @@ const liveBindings = (
   principals: readonly PrincipalRef[],
   effect: Binding['effect'],
   context: CheckContext,
-): readonly Binding[] =>
-  bindingsOf(context.records, principals).filter(
-    (each) => each.effect === effect && isLive(each, context),
-  )
+): readonly Binding[] => {
+  const bindings = bindingsOf(context.records, principals)
+  charge(bindings.length * STEPS_PER_RECORD)
+  return bindings.filter((each) => each.effect === effect && isLive(each, context))
+}
 
 const levelName = (level: number): string =>
   ['the system', 'the org', 'the project'][level] as string
@@ -178,22 +187,20 @@ const forGrant = (binding: Binding, context: CheckContext): Requirement => ({
 function forRemoval(restriction: Restriction, context: CheckContext): readonly Requirement[] {
   const level = ownerLevel(restriction) - 1
   const alternative = level < 0 ? undefined : { ...forOwnership(restriction), level }
+  const owned = { ...forOwnership(restriction), alternative }
   if ('kind' in restriction) {
     const { kind, permissions, scope } = restriction
     const forbidden = kind === 'deny' ? permissions : singlePermission('*', '*')
-    return [
-      forOwnership(restriction),
-      { permissions: forbidden, scope, untilMs: FOREVER, alternative },
-    ]
+    return [owned, { permissions: forbidden, scope, untilMs: FOREVER, alternative }]
   }
   // A deny that its own scope owns can also be lifted by a manager of its group or role.
-  const owned = restriction.imposedBy === undefined ? [] : [forOwnership(restriction)]
-  return [...owned, { ...forGrant(restriction, context), alternative }]
+  const restored = { ...forGrant(restriction, context), alternative }
+  return restriction.imposedBy === undefined ? [restored] : [owned, restored]
 }
 
 function forOwnership(restriction: Restriction): Requirement {
   const kind = kindOf(restriction)
-  const untilMs = 'kind' in restriction ? FOREVER : effectiveExpiry(restriction)
+  const untilMs = endOf(restriction)
   const { id } = restriction
   const request = { action: `iam:${kind}:delete`, resource: { kind, id, ...scopeOfId(id) } }
   return { ...forOwner(kind, restriction, request.action), untilMs, request }

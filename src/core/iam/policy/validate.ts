@@ -9,6 +9,7 @@ import { isKind, MalformedPolicy, ResourcePattern } from '../pattern.ts'
 import { MAX_GROUP_DEPTH } from '../principals.ts'
 import { parseId } from '../resource-id.ts'
 import { PermissionSet } from '../rules.ts'
+import { MAX_CALL_STEPS, withinSteps } from '../step-limit.ts'
 import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
 import { bindingsTo, type Draft, exists, isAmong, type RecordSource } from './record-source.ts'
@@ -32,6 +33,16 @@ export class ChangeRejected extends Error {
     super(text)
     this.problem = field === undefined ? { reason, text } : { reason, text, field }
   }
+}
+
+/** Runs the checks of one call. Throws `ChangeRejected` if they take too many steps. */
+export function withinCallSteps(check: () => void): void {
+  withinSteps(MAX_CALL_STEPS, check, () => {
+    throw new ChangeRejected(
+      'invalid',
+      'it takes too long to check that you hold what this call grants; make fewer changes at once, use roles with fewer actions and resources, or delete some of the bindings and guardrails that apply to you',
+    )
+  })
 }
 
 function checkField(isValid: boolean, field: string, text: string): asserts isValid {

@@ -68,6 +68,16 @@ function assertAccepted(
 
 describe('a temporary administrator', () => {
   const member = roleBinding('app', app, 'ProjectMember', SHOP)
+
+  it('cannot use another account to evade a guardrail that it may not delete', () => {
+    const policy = policyWith(
+      guardrail('not-temp', SHOP, { ...WRITE, condition: principalIs(temp) }),
+    )
+    assert.equal(policy.change(temp, remove('guardrail', 'acme/shop/not-temp')), 'denied')
+    const until = create(roleBinding('app', app, 'ProjectMember', SHOP, EXPIRING))
+    assert.equal(policy.change(temp, until), 'denied')
+    assertAccepted(policy, temp, create(roleBinding('app', app, 'ProjectViewer', SHOP, EXPIRING)))
+  })
   const restriction = guardrail('restriction', SHOP, WRITE)
   const attempts: Record<string, readonly [existing: PolicyRecord[], ...Operation[]]> = {
     'bind itself': [[], create(roleBinding('b', temp, 'ProjectAdmin', SHOP))],

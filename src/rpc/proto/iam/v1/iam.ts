@@ -118,7 +118,7 @@ export interface AuthorizeRequest {
 
 export interface AuthorizeResponse {
   readonly allowed: boolean;
-  /** For a denial: guardrail, denied, token-ceiling, no-permission or malformed. */
+  /** For a denial: guardrail, denied, token-ceiling, no-permission, malformed or too-costly. */
   readonly reason: string;
   readonly matchedBinding: string;
   readonly matchedRole: string;

@@ -1,0 +1,136 @@
+/** A tenant's policy can make neither a decision nor a call take long, and cannot use that limit against others. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { decide } from '../../../../src/core/iam/decide.ts'
+import { disclose } from '../../../../src/core/iam/disclosure.ts'
+import { explain } from '../../../../src/core/iam/explain.ts'
+import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
+import { whoCan } from '../../../../src/core/iam/reverse.ts'
+import type { Condition, Permission, PrincipalRef } from '../../../../src/core/iam/types.ts'
+import { account, org, project, role, user } from '../../../support/policy-requests.ts'
+import {
+  ACME,
+  create,
+  GatedPolicy,
+  group,
+  guardrail,
+  permissionFor,
+  remove,
+  roleBinding,
+  SHOP,
+} from './gated-policy.ts'
+
+const [root, olga, pia, zed] = ['root', 'olga', 'pia', 'zed'].map(user) as [
+  PrincipalRef,
+  PrincipalRef,
+  PrincipalRef,
+  PrincipalRef,
+]
+
+const times = <T>(count: number, create: (index: number) => T): T[] =>
+  Array.from({ length: count }, (_, index) => create(index))
+
+/** root administers the system, olga the org acme, pia its project, and zed another org. */
+const policyWith = (...more: readonly PolicyRecord[]): GatedPolicy =>
+  new GatedPolicy([
+    ...[org('acme'), org('zeta'), project('acme/shop', 'key/shop/*')],
+    ...[root, olga, pia, zed].map(({ id }) => account(id)),
+    roleBinding('root', root, 'SystemAdmin', {}),
+    roleBinding('olga', olga, 'OrgAdmin', ACME),
+    roleBinding('pia', pia, 'ProjectAdmin', SHOP),
+    roleBinding('zed', zed, 'OrgAdmin', { org: 'zeta' }),
+    ...more,
+  ])
+
+/** Has 4,096 combinations of an action and a resource. */
+const WIDE: Permission = {
+  actions: times(64, (index) => `shop:item${index}:read`),
+  resources: times(64, (index) => `key/shop/${index}/*`),
+}
+
+/** Never holds, which it takes about this many steps to find out for a principal of three or four letters. */
+const conditionWithSteps = (steps: number): Condition => ({
+  any: times(steps / 1000, () => ({
+    key: 'principal.id',
+    is: 'string-like',
+    of: times(200, () => '*!'),
+  })),
+})
+const COSTLY: Permission = { ...permissionFor('*'), condition: conditionWithSteps(250_000) }
+
+const readOf = (principal: PrincipalRef) => ({
+  principal,
+  action: 'chainfire:kv:read',
+  resource: { kind: 'key', id: 'shop/a', ...SHOP },
+  context: { nowMs: 0 },
+})
+
+it('a change or a key that grants too much at once is refused, and a smaller one is not', () => {
+  const policy = policyWith(role('acme/shop/wide', WIDE), account('acme/shop/app'))
+  const app = user('acme/shop/app')
+  const bindings = times(200, (index) => roleBinding(`b${index}`, app, 'acme/shop/wide', SHOP))
+  assert.equal(policy.change(pia, ...bindings.map(create)), 'invalid')
+  assert.match(policy.error, /takes too long.*make fewer changes at once/)
+  assert.equal(policy.change(pia, ...bindings.slice(0, 10).map(create)), 'done')
+  assert.equal(policy.createKey(pia, app), 'done')
+  for (const binding of bindings) policy.store(binding)
+  assert.equal(policy.createKey(pia, app), 'invalid')
+})
+
+it('a request whose rules take too long is denied, and only those with a role learn why', () => {
+  const { snapshot } = policyWith(guardrail('costly', SHOP, COSTLY)).records
+  const reasonFor = (principal: PrincipalRef) =>
+    disclose(snapshot, readOf(principal), decide(snapshot, readOf(principal))).reason
+  assert.deepEqual([reasonFor(pia), reasonFor(zed)], ['too-costly', 'no-permission'])
+  assert.match(explain(snapshot, readOf(pia)).changes.join(), /take too long to evaluate/)
+})
+
+it('a glob that backtracks counts every step', () => {
+  const condition: Condition = {
+    key: 'resource.id',
+    is: 'string-like',
+    of: [`*${'a'.repeat(2000)}!`],
+  }
+  const { snapshot } = policyWith(
+    guardrail('glob', SHOP, { ...permissionFor('*'), condition }),
+  ).records
+  const resource = { kind: 'key', id: `shop/${'a'.repeat(4000)}`, ...SHOP }
+  assert.equal(decide(snapshot, { ...readOf(pia), resource }).reason, 'too-costly')
+  assert.equal(decide(snapshot, readOf(pia)).reason, 'allowed')
+})
+
+it('a page of who-can ends early if its decisions are costly, and no principal is skipped', () => {
+  const members = times(300, (index) => user(`u${100 + index}`))
+  const { snapshot } = policyWith(
+    ...members.map(({ id }) => account(id)),
+    group('acme/team', ...members),
+    roleBinding('team', { kind: 'group', id: 'acme/team' }, 'ProjectViewer', SHOP),
+    guardrail('slow', SHOP, { ...COSTLY, condition: conditionWithSteps(50_000) }),
+  ).records
+  const first = whoCan(snapshot, readOf(pia), { limit: 1000 })
+  const second = whoCan(snapshot, readOf(pia), { limit: 1000, after: first.next ?? assert.fail() })
+  assert.equal(second.next, undefined)
+  assert.deepEqual([...first.principals, ...second.principals], [olga, pia, root, ...members])
+})
+
+it("a project's costly rules stop neither its superiors from deleting them, nor the changes of another org", () => {
+  const onOlga = (name: string, effect: 'allow' | 'deny') =>
+    roleBinding(name, olga, 'acme/shop/costly', SHOP, { effect })
+  const policy = policyWith(
+    role('acme/shop/costly', COSTLY, ...times(100, () => WIDE)),
+    ...times(20, (index) => guardrail(`costly${index}`, SHOP, COSTLY)),
+    ...times(2000, (index) => onOlga(`deny${index}`, 'deny')),
+    onOlga('allow', 'allow'),
+  )
+  assert.equal(
+    policy.change(zed, create(roleBinding('pia', pia, 'OrgAuditor', { org: 'zeta' }))),
+    'done',
+  )
+  const deletions = [
+    remove('guardrail', 'acme/shop/costly0'),
+    remove('binding', 'acme/shop/deny0'),
+    remove('binding', 'acme/shop/allow'),
+  ]
+  assert.equal(policy.change(olga, ...deletions), 'done', policy.error)
+})
