@@ -238,7 +238,7 @@ export class AntiEntropy {
     this.#context.scan(range, limit, ({ rows, more }) => {
       const { writable, descriptor } = this.#replica
       const isValid = writable && descriptor.epoch.version === version
-      if (this.#sweep === sweep && isValid) sweep.visit(rows)
+      if (this.#sweep === sweep && isValid) sweep.visit(rows, more)
       this.#rows.recent.release()
       if (this.#sweep !== sweep) return
       if (isValid && more) this.#sweepPage(sweep, rangeAfter(range, rows), version)
@@ -273,7 +273,7 @@ export class AntiEntropy {
         outbound.sweep = this.#newSweep()
         return true
       },
-      onPage: (rows) => outbound.sweep?.visit(rows),
+      onPage: (rows, more) => outbound.sweep?.visit(rows, more),
       onEnd: (outcome) => {
         if (outcome === 'failed' || outbound.start === undefined) this.abort()
         else this.#finish(outbound, outbound.start)

@@ -41,7 +41,7 @@ export interface RepairSessionOptions {
   /** Receives the target's summary. Returns false to skip the comparison. */
   onBegin(remote: ReplicaSummary): boolean
   /** Receives each page of local rows, while `RowStore.recent` is pinned. */
-  onPage?(rows: readonly Row[]): void
+  onPage?(rows: readonly Row[], more: boolean): void
   /** Called once, unless the session is cancelled. */
   onEnd(outcome: 'completed' | 'skipped' | 'failed'): void
 }
@@ -114,7 +114,7 @@ export class RepairSession {
       if (!this.#checkActive()) return
       const { filter } = this.#options
       const listing = listRows(filter ? rows.filter(filter) : rows, this.#horizonMs)
-      this.#options.onPage?.(rows)
+      this.#options.onPage?.(rows, more)
       this.#releaseRecent()
       this.#perform(this.#comparison.page(listing, lastKeyOf(rows), more))
     })

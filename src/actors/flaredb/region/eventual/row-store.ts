@@ -69,6 +69,8 @@ export class RowStore {
   unsweptSinceMs: number
   /** For each other replica, the start of the last completed anti-entropy session with it. */
   repairTimesMs: readonly number[] = []
+  /** Is told of each row that adds to the size. A sweep sets it, because the sweep cannot see a row behind its position. */
+  onNewRow: ((stored: Row) => void) | undefined
   readonly #replica: Replica
   readonly #context: Context
   readonly #data: EventualData
@@ -334,7 +336,10 @@ export class RowStore {
     ops.push({ type: 'put', key: stored[0], value: stored[1], frees })
     this.recent.set(name, row.timestamp)
     this.writes += 1
-    if (this.#tombstoneKeys.delete(name) || !overwrites) this.addSize(1, diskBytesOf(stored))
+    if (this.#tombstoneKeys.delete(name) || !overwrites) {
+      this.addSize(1, diskBytesOf(stored))
+      this.onNewRow?.(stored)
+    }
     const deadMs = deletionTimeOf(row)
     this.unsweptSinceMs = Math.min(this.unsweptSinceMs, deadMs ?? Infinity)
     const { oldestDeletionMs } = this.#state

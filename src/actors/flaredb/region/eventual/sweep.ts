@@ -5,7 +5,7 @@
  * becomes a tombstone with the same timestamp, which wins against the row on every replica, and counts towards no quota.
  */
 
-import { EMPTY } from '../../../../base/bytes.ts'
+import { type Bytes, compareBytes, EMPTY } from '../../../../base/bytes.ts'
 import { deletionTimeOf, isPurgeable } from '../../../../core/flaredb/eventual/rows.ts'
 import type { HybridTimestamp } from '../../../../core/flaredb/eventual/types.ts'
 import type { Row } from '../../../../storage/store.ts'
@@ -19,6 +19,9 @@ export class TombstoneSweep {
   readonly #previous: { readonly oldestDeadMs: number; readonly unsweptSinceMs: number }
   readonly #size = { rows: 0, bytes: 0 }
   readonly #tombstones = { rows: 0, bytes: 0 }
+  /** The last stored key that the sweep has visited. */
+  #position: Bytes = EMPTY
+  #hasSeenLastPage = false
   #oldestDeadMs = 0
   #nextExpiryMs = Infinity
 
@@ -35,10 +38,13 @@ export class TombstoneSweep {
     rows.updateState({ oldestDeletionMs: 0 })
     rows.unsweptSinceMs = Infinity
     rows.forgetOldTombstoneKeys()
+    rows.onNewRow = (stored) => this.#onNewRow(stored)
   }
 
   /** The caller must have pinned the store's recent timestamps since it has read the page. */
-  visit(page: readonly Row[]): void {
+  visit(page: readonly Row[], more: boolean): void {
+    this.#position = page.at(-1)?.[0] ?? this.#position
+    this.#hasSeenLastPage = !more
     const purgeable: (readonly [Row, HybridTimestamp])[] = []
     const expired: (readonly [Row, Row, HybridTimestamp])[] = []
     for (const stored of page) {
@@ -77,6 +83,12 @@ export class TombstoneSweep {
     this.#record(this.#previous.oldestDeadMs, this.#previous.unsweptSinceMs)
   }
 
+  /** A new replica gets all its rows in this way: its session visits an empty page, and then fetches what the page lacks. */
+  #onNewRow(stored: Row): void {
+    if (this.#hasSeenLastPage || compareBytes(stored[0], this.#position) <= 0)
+      addRow(this.#size, stored)
+  }
+
   #countTombstone(stored: Row): void {
     addRow(this.#size, stored)
     addRow(this.#tombstones, stored)
@@ -85,6 +97,7 @@ export class TombstoneSweep {
 
   #record(oldestDeadMs: number, unsweptSinceMs: number): void {
     const rows = this.#rows
+    rows.onNewRow = undefined
     rows.updateState({ oldestDeletionMs: earlier(oldestDeadMs, rows.state.oldestDeletionMs) })
     rows.unsweptSinceMs = Math.min(rows.unsweptSinceMs, unsweptSinceMs)
   }
