@@ -65,7 +65,9 @@ export async function restoreFrom(
 export async function recoverByForce(sim: Simulation, workload: FlareWorkload): Promise<void> {
   const { world, injector } = sim
   const { administrator: caller, history, namespaces } = workload
-  const unknownSince = await persist(caller, () => takeTimestamps(caller))
+  // A client may have read a write that was only in the Raft logs of the lost nodes, so the witness never sees it.
+  const unknownSince =
+    (await persist(caller, () => takeTimestamps(caller))) - timestampAt(UNWITNESSED_MS)
   const { disks } = world.flare as NonNullable<typeof world.flare>
   const stores =
     disks
