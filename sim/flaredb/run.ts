@@ -24,6 +24,7 @@ import { checkReplicas } from './checkers/replicas.ts'
 import { clockErrorMs } from './clock-error.ts'
 import { recoverByForce, restoreFrom } from './disasters.ts'
 import { faultyCaller } from './faulty-caller.ts'
+import { checkFirstChange } from './first-change.ts'
 import { flareHistories } from './histories.ts'
 import { Operator } from './operator.ts'
 import { isOfClient, servedCalls } from './served-calls.ts'
@@ -165,6 +166,7 @@ export class FlareSuite implements Suite {
       this.#workload.finish(this.#invariants.followsRegions ? converge : undefined),
     )
     if (cluster.flare?.locations) yield* new PlacementPhases(this.#world, cluster.flare).phases()
+    if (this.#has('modes') && this.#canLoseNode()) yield this.#firstChange()
     // The replicas must catch up with the last calls too.
     yield this.#settled()
   }
@@ -255,6 +257,19 @@ export class FlareSuite implements Suite {
       ...(this.#reservations?.unmet() ?? []),
     ]
     return this.#task(unmet, () => this.#poll(() => unmet().length === 0).then(() => []))
+  }
+
+  #canLoseNode(): boolean {
+    const { nodes, joiningNodes, flare } = this.#sim.schedule.cluster
+    const hasAllNodes = joiningNodes === 0 && this.#world.nodes.every(({ up }) => up)
+    return nodes >= 3 && hasAllNodes && flare?.replicas === undefined
+  }
+
+  #firstChange(): Phase {
+    const { droppedNamespaces } = this.#invariants.disks
+    return this.#task('a new namespace could not be used while one node was down', () =>
+      checkFirstChange(this.#sim, this.#workload.administrator, (id) => droppedNamespaces.add(id)),
+    )
   }
 
   /** Faults may cancel the merges that a run is about, but afterwards one must complete. */

@@ -14,6 +14,11 @@ export const EVENTUAL = [
     ),
   ),
   mutant(
+    'quota-misses-moved-region',
+    "the rows that a new replica has fetched count towards an eventual namespace's quota",
+    edit('actors/flaredb/region/eventual/row-store.ts', 'this.onNewRow?.(stored)', ''),
+  ),
+  mutant(
     'quota-misses-other-replicas',
     "the rows that any replica has accepted count towards an eventual namespace's quota",
     edit(
@@ -79,6 +84,38 @@ export const EVENTUAL = [
 ]
 
 export const MODE = [
+  mutant(
+    'first-change-waits-for-bootstrap',
+    'the first change of a mode does not wait for a store that has been down since the namespace was created',
+    edit(
+      'actors/flaredb/placement-driver/mode-changes.ts',
+      'if (bootstrap && !bootstrap.initialMode) return',
+      'if (bootstrap) return',
+    ),
+  ),
+  mutant(
+    'late-peer-begins-in-new-mode',
+    "a peer that is bootstrapped after a change of mode replays the region's log in the old mode",
+    edit(
+      'actors/flaredb/placement-driver/namespaces.ts',
+      'cluster.bootstraps.get(region)?.initialMode ?? ',
+      '',
+    ),
+  ),
+  mutant(
+    'change-waits-for-other-locks',
+    'a change of mode does not wait for the transactions of other namespaces',
+    edit(
+      'actors/flaredb/placement-driver/mode-changes.ts',
+      'primaryNamespace === this.#namespace',
+      'primaryNamespace > 0',
+    ),
+  ),
+  mutant(
+    'one-transaction-resolved-per-second',
+    'many abandoned transactions delay a change of mode no longer than one does',
+    edit('actors/flaredb/region/lock-resolver.ts', 'this.#nextScanMs = context.nowMs\n', ''),
+  ),
   mutant(
     'mode-waits-for-lost-store',
     'a change of mode does not wait for a store that a forced recovery has declared lost',

@@ -34,7 +34,7 @@ test('a region exceeds the quota by at most one write, and the error says how to
   const result = await world.outcome(world.flare().write('', putOf('more', '1'), undefined))
   assert.match(
     textOf(result),
-    /^quota: namespace default has reached its limit of 16384 bytes; .*flaredb ns set default --max-bytes N$/,
+    /^quota: namespace default has reached its limit of 16384 bytes; .*plasma flare ns set default --max-bytes N$/,
   )
   const { rows, bytes } = await world.value(
     world.flare().checksum('', { from: EMPTY, to: EMPTY }, undefined),

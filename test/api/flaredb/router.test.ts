@@ -278,7 +278,7 @@ test('a missing or eventual namespace is reported without contacting a region', 
   const { cluster, calls: router, problem } = setUp()
   const notFound = problem((done) => router.get('nope', [key('a')], undefined, done))
   assert.deepEqual(
-    [notFound.reason, /flaredb ns create nope/.test(notFound.text)],
+    [notFound.reason, /plasma flare ns create nope/.test(notFound.text)],
     ['not-found', true],
   )
   cluster.mode = 'eventual'

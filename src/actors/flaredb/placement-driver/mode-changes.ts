@@ -4,20 +4,25 @@
  * for state outside the namespace's regions that the conversion would lose.
  */
 
-import { EMPTY } from '../../../base/bytes.ts'
+import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
+import { VERSION_0_6 } from '../../../base/versions.ts'
+import { modeOf } from '../../../core/flaredb/eventual/types.ts'
 import {
   completePhase,
   coversAllKeys,
   nextModeStep,
 } from '../../../core/flaredb/placement/mode-change.ts'
 import type { ModeChangeRecord, NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
+import { MAX_LOCKS_PER_REPLY } from '../../../core/flaredb/region/limits.ts'
 import type {
   NamespaceId,
   OperatorStep,
+  RegionDescriptor,
   RegionId,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
+import { hasClusterVersion } from '../../options.ts'
 import { regionActor } from '../region/protocol.ts'
 import { type StorePeer, storeActor } from '../store/protocol.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
@@ -36,7 +41,7 @@ interface Barrier {
 interface Phase {
   readonly change: ModeChangeRecord
   readonly completed: Set<RegionId>
-  /** What each remaining region is waiting for. */
+  /** What delays each remaining region, as the end of a sentence about it. */
   readonly blockers: Map<RegionId, string>
   readonly barrier: Barrier | undefined
 }
@@ -63,7 +68,7 @@ export class ModeChanges {
     const count = regions.filter(({ descriptor }) => phase?.completed.has(descriptor.id)).length
     const progress = `to ${change.to}: ${count} of ${regions.length} regions ${PHASE_RESULTS[change.phase]}`
     const [blocked] = phase?.blockers ?? []
-    if (blocked !== undefined) return `${progress}; region ${blocked[0]} waits for ${blocked[1]}`
+    if (blocked !== undefined) return `${progress}; region ${blocked[0]} ${blocked[1]}`
     const blocker = count === regions.length ? phase?.barrier?.blocker : undefined
     return blocker === undefined ? progress : `${progress}; ${blocker}`
   }
@@ -85,7 +90,9 @@ export class ModeChanges {
     if (change.phase === 'seal') {
       const state = this.#state
       barrier =
-        change.to === 'strong' ? new StrayPeerBarrier(state, namespace) : new LockBarrier(state)
+        change.to === 'strong'
+          ? new StrayPeerBarrier(state, namespace)
+          : new LockBarrier(state, namespace)
     }
     const phase: Phase = { change, completed: new Set(), blockers: new Map(), barrier }
     this.#phases.set(namespace, phase)
@@ -109,8 +116,9 @@ export class ModeChanges {
   #step(region: RegionId, phase: Phase, done: () => void): void {
     const { cluster, context } = this.#state
     const exists = cluster.regions.get(region) !== undefined
+    if (phase.change.phase === 'seal') this.#recordInitialMode(region)
     const conflict = phase.change.phase === 'seal' ? this.#conflictOf(region) : undefined
-    if (exists) phase.blockers.set(region, conflict ?? 'its leader')
+    if (exists) phase.blockers.set(region, `waits for ${conflict ?? 'its leader'}`)
     if (!exists || conflict !== undefined) {
       done()
       return
@@ -121,17 +129,32 @@ export class ModeChanges {
       this.#state.sendStep(status.leader, status.descriptor, order, (error) => {
         done()
         if (error === undefined) return
-        phase.blockers.set(region, error)
-        context.log.info({ region, step: order.step, error }, 'mode change step rejected')
+        phase.blockers.set(region, `cannot ${order.step} yet: ${error}`)
+        context.log.debug({ region, step: order.step, error }, 'mode change step rejected')
       })
     })
+  }
+
+  /**
+   * A store that was down when the namespace was created will bootstrap its peer later, and replay the region's log from its start.
+   * The peer must begin in the mode that the namespace had then. A driver of 0.5.0 could not read that record, so it has to wait.
+   */
+  #recordInitialMode(id: RegionId): void {
+    const { cluster, deps } = this.#state
+    const bootstrap = cluster.bootstraps.get(id)
+    if (bootstrap === undefined || bootstrap.initialMode !== undefined) return
+    const record = cluster.namespaceOf(bootstrap.descriptor.namespace)
+    if (record === undefined || !hasClusterVersion(deps, VERSION_0_6)) return
+    const value = { ...bootstrap, initialMode: modeOf(record.namespace) }
+    cluster.put({ type: 'bootstrap', id, value })
   }
 
   /** Describes an earlier operation that must finish before the region is sealed. */
   #conflictOf(region: RegionId): string | undefined {
     const { cluster } = this.#state
     if (cluster.moves.has(region)) return 'a move to finish'
-    if (cluster.bootstraps.has(region)) return 'its stores to bootstrap it'
+    const bootstrap = cluster.bootstraps.get(region)
+    if (bootstrap && !bootstrap.initialMode) return 'its stores to bootstrap it'
     return cluster.mergeOf(region) && 'a merge to finish'
   }
 
@@ -155,7 +178,7 @@ export class ModeChanges {
       return undefined
     }
     if (next.step === 'wait') {
-      blockers.set(region, next.reason)
+      blockers.set(region, `waits for ${next.reason}`)
       return undefined
     }
     const without = descriptor.peers.filter(({ store }) => isGone(store)).map(({ peer }) => peer)
@@ -215,21 +238,31 @@ class StrayPeerBarrier implements Barrier {
   }
 }
 
+/** How far the locks of a region have been searched. A split or a merge changes the version, and a merge brings further locks. */
+interface LockSearch {
+  readonly version: number
+  /** Undefined once the search has ended without a find. */
+  from: Bytes | undefined
+  isInFlight: boolean
+}
+
 /**
- * Before a change to eventual mode: waits until no strong region of any namespace has a lock from
- * before the seal. Resolving such a lock could need a transaction status that the change deletes.
+ * Before a change to eventual mode: waits until no strong region of any namespace has a lock from before the seal whose primary key is
+ * in this namespace. Resolving such a lock needs the transaction's status, which the change deletes. Other locks do not delay the change.
  */
 class LockBarrier implements Barrier {
   readonly #state: LeaderState
+  readonly #namespace: NamespaceId
   /** Allocated after all regions were sealed. */
   #cutoff: Timestamp | undefined
   #fetchingCutoff = false
-  readonly #clearedRegions = new Set<RegionId>()
-  readonly #scansInFlight = new Set<RegionId>()
+  readonly #searches = new Map<RegionId, LockSearch>()
+  #pagesInFlight = 0
   blocker: string | undefined
 
-  constructor(state: LeaderState) {
+  constructor(state: LeaderState, namespace: NamespaceId) {
     this.#state = state
+    this.#namespace = namespace
   }
 
   poll(): boolean {
@@ -241,25 +274,53 @@ class LockBarrier implements Barrier {
     }
     this.blocker = undefined
     for (const { descriptor, leader } of cluster.regions.all()) {
-      const { id, epoch, namespace } = descriptor
-      if (this.#clearedRegions.has(id)) continue
-      if (cluster.namespaceOf(namespace)?.namespace.mode !== 'strong') continue
-      this.blocker ??= `transactions hold locks in region ${id}`
-      if (leader === undefined || this.#scansInFlight.has(id)) continue
-      if (this.#scansInFlight.size >= MAX_CONCURRENT_REGIONS) continue
-      this.#scansInFlight.add(id)
-      const query = { op: 'locks', from: EMPTY, to: EMPTY, before, limit: 1 } as const
-      const to = regionActor.ref(leader, String(id))
-      this.#state.ask(to, { kind: 'read', epoch, query }, (result) => {
-        this.#scansInFlight.delete(id)
-        const unlocked = result.ok && result.value.op === 'locks' && result.value.locks.length === 0
-        // A forced recovery starts a change again, although some regions may have completed it. They have no locks, and refuse this read.
-        const isConverted =
-          !result.ok && result.reason === 'rejected' && result.error.reason === 'eventual-namespace'
-        if (unlocked || isConverted) this.#clearedRegions.add(id)
-      })
+      const namespace = cluster.namespaceOf(descriptor.namespace)?.namespace
+      if (namespace?.mode !== 'strong') continue
+      const search = this.#searchOf(descriptor)
+      if (search.from === undefined) continue
+      this.blocker ??= `region ${descriptor.id} of namespace ${namespace.name} may still have locks of this namespace's transactions`
+      if (leader === undefined || search.isInFlight) continue
+      if (this.#pagesInFlight >= MAX_CONCURRENT_REGIONS) continue
+      this.#searchPage(search, leader, descriptor, before)
     }
     return this.blocker === undefined
+  }
+
+  #searchOf({ id, epoch: { version } }: RegionDescriptor): LockSearch {
+    const known = this.#searches.get(id)
+    if (known?.version === version) return known
+    const search = { version, from: EMPTY, isInFlight: false }
+    this.#searches.set(id, search)
+    return search
+  }
+
+  /** Reads pages of locks until one must be waited for. The next poll goes on from that lock. */
+  #searchPage(
+    search: LockSearch,
+    leader: NodeName,
+    descriptor: RegionDescriptor,
+    before: Timestamp,
+  ): void {
+    const { id, epoch } = descriptor
+    const { from = EMPTY } = search
+    const query = { op: 'locks', from, to: EMPTY, before, limit: MAX_LOCKS_PER_REPLY } as const
+    search.isInFlight = true
+    this.#pagesInFlight += 1
+    const to = regionActor.ref(leader, String(id))
+    this.#state.ask(to, { kind: 'read', epoch, query }, (result) => {
+      search.isInFlight = false
+      this.#pagesInFlight -= 1
+      // A forced recovery starts a change again, although some regions may have completed it. They have no locks, and refuse this read.
+      const isConverted =
+        !result.ok && result.reason === 'rejected' && result.error.reason === 'eventual-namespace'
+      if (isConverted) search.from = undefined
+      if (!result.ok || result.value.op !== 'locks') return
+      const { locks, next } = result.value
+      const found = locks.find(({ primaryNamespace }) => primaryNamespace === this.#namespace)
+      search.from = found?.key ?? next
+      if (found === undefined && next !== undefined)
+        this.#searchPage(search, leader, descriptor, before)
+    })
   }
 
   #fetchCutoff(): void {

@@ -283,7 +283,7 @@ export class Namespaces {
     const request = {
       kind: 'bootstrap-region',
       descriptor,
-      mode: modeOf(record.namespace),
+      mode: cluster.bootstraps.get(region)?.initialMode ?? modeOf(record.namespace),
     } as const
     this.#state.ask(storeActor.ref(store, store), request, (result) => {
       this.#bootstrapsInFlight.delete(key)

@@ -7,7 +7,7 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import { type Bytes, EMPTY } from '../../../base/bytes.ts'
+import { type Bytes, EMPTY, keyText } from '../../../base/bytes.ts'
 import { containsKey, keyAfter } from '../../../core/flaredb/region/descriptor.ts'
 import type { LockRow } from '../../../core/flaredb/region/rows.ts'
 import { composeTs, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
@@ -16,6 +16,7 @@ import type {
   RegionCommand,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
+import type { Timer } from '../../../runtime/index.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import { regionActor } from './protocol.ts'
@@ -41,6 +42,7 @@ export class LockResolver {
   #current: ExpiredTxn | undefined
   #cursor: Bytes = EMPTY
   #nextScanMs = 0
+  readonly #nextTimer: Timer
 
   constructor(
     replica: Replica,
@@ -50,6 +52,7 @@ export class LockResolver {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
+    this.#nextTimer = replica.context.createTimer(() => this.tick())
   }
 
   get waiting(): boolean {
@@ -67,6 +70,7 @@ export class LockResolver {
   stop(): void {
     this.#current = undefined
     this.#cursor = EMPTY
+    this.#nextTimer.cancel()
   }
 
   /** Returns the first expired transaction after the cursor. */
@@ -82,7 +86,9 @@ export class LockResolver {
       if (lock.startTs === first?.startTs) keys.push(lock.key)
       return scanned < MAX_LOCKS_PER_SCAN && keys.length < MAX_KEYS_PER_COMMAND
     })
-    if (reachedEnd) this.#cursor = EMPTY
+    // A transaction whose status is unavailable must not keep the resolver from those behind it.
+    if (first !== undefined) this.#cursor = keyAfter(first.key)
+    else if (reachedEnd) this.#cursor = EMPTY
     return first && { ...first, keys }
   }
 
@@ -123,7 +129,7 @@ export class LockResolver {
       const resolve = result.ok ? resolveCommand(txn, result.value) : undefined
       if (resolve === undefined) return
       context.mark('region.lock-resolved')
-      this.#commands.submitInternal(resolve)
+      this.#resolve(txn, resolve)
     })
   }
 
@@ -139,7 +145,23 @@ export class LockResolver {
       if (!result.ok) return
       const { namespaces } = result.value
       if (namespaces.some(({ namespace }) => namespace.id === txn.primaryNamespace)) return
-      this.#commands.submitInternal({ op: 'rollback', startTs: txn.startTs, keys: txn.keys })
+      this.#resolve(txn, { op: 'rollback', startTs: txn.startTs, keys: txn.keys })
+    })
+  }
+
+  /**
+   * A server that crashes abandons all its transactions at once, and a change of mode waits for them. So the next one is resolved
+   * without the usual pause, but only if this one's locks are gone, because a failure would otherwise be repeated without end.
+   */
+  #resolve({ keys }: ExpiredTxn, command: RegionCommand): void {
+    this.#commands.submitInternal(command, {
+      replyNow: () => {
+        const { context, state } = this.#replica
+        if (keys.some((key) => state.locks.get(keyText(key)) !== undefined)) return
+        this.#nextScanMs = context.nowMs
+        this.#nextTimer.start(0)
+      },
+      rejectNow: () => {},
     })
   }
 }

@@ -175,7 +175,7 @@ export class RegionCache {
       this.#namespaces.delete(name)
       return errorOutcome(
         'not-found',
-        `there is no namespace ${name}; create it: flaredb ns create ${name}`,
+        `there is no namespace ${name}; create it: plasma flare ns create ${name}`,
       )
     }
     if (this.#namespaces.size >= MAX_NAMESPACES) this.#namespaces.clear()

@@ -227,7 +227,7 @@ export class RegionSender {
           'quota',
           `namespace ${error.namespace} has reached its limit of ${error.max} ${error.limit}; ` +
             'delete data, which counts until it is garbage-collected, or raise the limit: ' +
-            `flaredb ns set ${error.namespace} --max-${error.limit} N`,
+            `plasma flare ns set ${error.namespace} --max-${error.limit} N`,
         )
       case 'eventual-namespace':
         this.#cache.invalidateNamespace(namespace)
@@ -240,7 +240,7 @@ export class RegionSender {
         return failed('namespace-mode', 'the namespace is strong: use Kv or KvCas')
       case 'mode-changes':
         this.#cache.invalidateNamespace(namespace)
-        return retryAfter(MODE_CHANGE_DELAY_MS, unavailable(region, 'its mode is being changed'))
+        return retryAfter(MODE_CHANGE_DELAY_MS, changingMode(region))
       case 'future-version':
         return failed(
           'invalid',
@@ -276,6 +276,11 @@ function unavailable({ descriptor: { id, peers } }: RoutedRegion, cause: string)
       ? 'its only node may be overloaded or down'
       : 'a majority of its replicas must be running'
   const text = `region ${id} is unavailable: ${cause}; ${advice}`
+  return errorOutcome('unavailable', text)
+}
+
+function changingMode({ descriptor: { id } }: RoutedRegion): Failure {
+  const text = `region ${id} is unavailable: its mode is being changed; plasma flare ns list shows what the change waits for`
   return errorOutcome('unavailable', text)
 }
 

@@ -97,6 +97,7 @@ export function createNamespace(
     })),
     recoveredMs: createdMs ?? cluster.ids.recoveredMs,
   }
+  const pending = stores.map((store) => store.name)
   cluster.put(
     {
       type: 'namespace',
@@ -104,7 +105,7 @@ export function createNamespace(
       value: { namespace, quota: { bytes: 0, keys: 0 }, change: undefined },
     },
     { type: 'region', id, value: descriptor },
-    { type: 'bootstrap', id, value: { descriptor, pending: stores.map((store) => store.name) } },
+    { type: 'bootstrap', id, value: { descriptor, pending } },
   )
   return namespace
 }

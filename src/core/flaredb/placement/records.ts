@@ -11,7 +11,9 @@ import {
   oneOf,
   optional,
   struct,
+  type WithOptional,
 } from '../../../base/schema.ts'
+import { regionMode } from '../eventual/types.ts'
 import {
   descriptor,
   mode,
@@ -82,8 +84,15 @@ export const idsRecord = recordCodec(
 )
 
 /** A namespace's first region, and the stores that have yet to create their peer of it. */
-export interface BootstrapRecord extends Infer<typeof bootstrapRecord> {}
-export const bootstrapRecord = recordCodec(struct({ descriptor, pending: list(node, 64) }))
+export type BootstrapRecord = WithOptional<Infer<typeof bootstrapRecord>, 'initialMode'>
+export const bootstrapRecord = recordCodec(
+  struct({
+    descriptor,
+    pending: list(node, 64),
+    /** The mode in which the region's log begins. It is recorded before the namespace's mode first changes, and is that mode until then. */
+    initialMode: added(regionMode),
+  }),
+)
 
 /** A replica move. Its progress is evident from the region's descriptor. */
 export interface MoveRecord extends Infer<typeof moveRecord> {}

@@ -177,7 +177,7 @@ export function abortOnConflict({
       return aborted(
         'rolled-back',
         key,
-        "the transaction's locks expired and it was rolled back",
+        'the transaction was rolled back, because its locks expired or an earlier Commit of it failed',
         true,
       )
     case 'commit-too-low':

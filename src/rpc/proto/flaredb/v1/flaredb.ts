@@ -396,7 +396,7 @@ export interface ChecksumRequest {
 export interface ChecksumResponse {
   readonly rows: bigint;
   readonly bytes: bigint;
-  /** Independent of region boundaries. */
+  /** Covers the rows' versions too, so equal values that were written at different times differ. It is independent of region boundaries. */
   readonly hash: bigint;
   readonly at: bigint;
   /** Only if `paged`. Continue at `next_key` with the same `at`, and add up the pages: hashes modulo 2^64. */
