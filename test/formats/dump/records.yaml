@@ -82,6 +82,8 @@
             role: { (one of): { voter: 0, learner: 1 } }
         recoveredMs: { (added): count }
       pending: { (list 64): text 64 }
+      initialMode:
+        (added): { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
 "FlareDB: next IDs":
   (sample): { (key): flare/ids, (value): "0x01920102" }
   (schemas): [ { next: count, nextNamespace: count, recoveredMs: { (added): count } } ]
