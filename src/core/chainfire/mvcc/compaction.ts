@@ -36,7 +36,7 @@ export class IndexCompaction {
     this.#done = this.#index.walk(this.#next, undefined, (key, history) => {
       this.#next = key
       if (budget-- <= 0 || dropped.length >= maxVersions) return false
-      const dead = history.countCompactable(this.floor)
+      const dead = history.countDeletable(this.floor)
       while (this.#returned < dead && dropped.length < maxVersions) {
         const slot = this.#returned++
         dropped.push({ main: history.mainAt(slot), sub: history.subAt(slot) })

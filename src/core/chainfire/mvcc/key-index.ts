@@ -144,6 +144,16 @@ export class KeyHistory {
     return tombstone ? slot + 1 : slot
   }
 
+  /**
+   * Counts the oldest versions that a compaction at `floor` deletes. A transaction can put a key and then delete it. No read sees that
+   * put, but a watch that starts at `floor` must deliver it.
+   */
+  countDeletable(floor: number): number {
+    let count = this.countCompactable(floor)
+    while (count > 0 && this.mainAt(count - 1) === floor) count--
+    return count
+  }
+
   /** Removes the `count` oldest versions. To remove all of them, remove the key from the index. */
   removeOldest(count: number): void {
     assert(count < this.slots, 'the newest version cannot be removed')

@@ -236,6 +236,6 @@ test('an unbounded delete and a put of the same key apply in order', () => {
   assert.equal(store.get('a'), undefined)
   store.compact(store.machine.revision)
   store.compactPhysically()
-  assert.equal(store.rows.size, 1)
+  assert.equal(store.rows.size, 2, 'a watch from the compact revision needs both events')
   store.machine.checkInvariants()
 })

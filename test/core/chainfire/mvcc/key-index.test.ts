@@ -74,3 +74,10 @@ test("spans follow etcd's key and range_end rules", () => {
   assert.equal(spanIsEmpty(span('a', '\0')), false)
   assert.equal(spanIsEmpty(span('a', '')), false)
 })
+
+test('compaction keeps a put at the compact revision for watchers, although its transaction has deleted the key', () => {
+  const history = sampleHistory()
+  history.push(12, 0, 9, 2)
+  history.push(12, 1, 0, 0)
+  assert.deepEqual([history.countDeletable(12), history.countDeletable(13)], [4, 6])
+})
