@@ -109,8 +109,24 @@ export function formatTable(
     style: { head: [], border: [], 'padding-left': 1, 'padding-right': 1 },
     chars: Object.fromEntries(BORDER_CHARS.map((line) => [line, ''])),
   })
-  for (const row of rows) table.push(columns.map((_, i) => String(row[i] ?? '')))
+  for (const row of rows) table.push(columns.map((_, i) => safeCell(String(row[i] ?? ''))))
   return table.toString()
+}
+
+/** Every row is padded to the widest cell, so one huge cell would multiply the table's size. */
+const MAX_LINE_CHARS = 1000
+/** The only escape sequences that the commands write: those of picocolors for bold, dim and the text's colour. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: The escape character is what this matches.
+const STYLE = /(\x1b\[(?:[12]|22|3[1-79]|90)m)/
+
+/** Cells show names that tenants have chosen. Their control characters could otherwise erase or forge rows in an operator's terminal. */
+function safeCell(cell: string): string {
+  const safeLine = (line: string): string => {
+    const shown = line.length > MAX_LINE_CHARS ? `${line.slice(0, MAX_LINE_CHARS)}…` : line
+    const parts = shown.split(STYLE)
+    return parts.map((part, i) => (i % 2 === 0 ? escapeText(part) : part)).join('')
+  }
+  return cell.split('\n').map(safeLine).join('\n')
 }
 
 /** Encodes bigints as strings, as the protobuf JSON mapping does. */

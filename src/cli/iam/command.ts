@@ -5,7 +5,7 @@ import colors from 'picocolors'
 import type { ConsideredRule } from '../../core/iam/explain.ts'
 import type { WhoCan } from '../../core/iam/reverse.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
-import { Output } from '../output.ts'
+import { escapeText, Output } from '../output.ts'
 import { withAdminSession, withClusterFlags } from '../session.ts'
 import { addAuditCommands } from './audit.ts'
 import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './authorizer.ts'
@@ -93,7 +93,7 @@ async function explain(
   )
   const { allowed, reason } = result.decision
   out.print(`${allowed ? colors.green('allowed') : colors.red(`denied: ${reason}`)}`)
-  for (const change of result.changes) out.print(`- ${change}`)
+  for (const change of result.changes) out.print(`- ${escapeText(change)}`)
   if (!allowed) process.exitCode = NOT_ALLOWED
 }
 
@@ -121,7 +121,7 @@ async function whoCan(
   for (let after: string | undefined = ''; after !== undefined; ) {
     const page: WhoCan = await authorizer.whoCan(args, after)
     for (const principal of page.principals) {
-      out.result(principal, nameOf(principal))
+      out.result(principal, escapeText(nameOf(principal)))
     }
     after = page.next
   }

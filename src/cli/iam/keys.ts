@@ -1,7 +1,7 @@
 /** `plasma iam key` and `plasma iam revoke`: API keys and key pairs. */
 
 import { writeFileSync } from 'node:fs'
-import type { Command } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
 import colors from 'picocolors'
 import { newKeyFile, publicKeyOf } from '../../client/iam/key-file.ts'
 import { NodeError } from '../../node/error.ts'
@@ -25,7 +25,7 @@ export function addKeyCommands(iam: Command): void {
   clusterCommand(key, 'create <principal>', 'Create an API key (shown only once) or a key pair')
     .option('--pair <file>', 'create a key pair and write it to this file')
     .option('--label <text>', 'description of the key')
-    .option('--scope <scope>', 'restrict the key to this scope')
+    .option('--scope <scope>', 'restrict the key to this scope', parseScopeFlag)
     .option('--days <number>', 'days until the key expires')
     .action(withAdminSession(create))
   clusterCommand(key, 'ls <principal>', 'List the keys of a principal')
@@ -38,11 +38,19 @@ export function addKeyCommands(iam: Command): void {
   ).action(withAdminSession(remove))
 }
 
+/** An unset variable in a script must not give a credential all its principal's rights. */
+export function parseScopeFlag(scope: string): string {
+  if (scope.trim() !== '') return scope
+  throw new InvalidArgumentError(
+    'The scope is empty. Leave out --scope if you want no restriction.',
+  )
+}
+
 const MAX_DAYS = 100_000
 
 async function create(
   { client, out }: Session,
-  { label = '', scope = '', days, pair }: CreateFlags,
+  { label = '', scope, days, pair }: CreateFlags,
   principal = '',
 ): Promise<void> {
   const file = pair && (await newKeyFile(principal, (await client.tokens.whoAmI()).issuer))
@@ -51,7 +59,7 @@ async function create(
   const { id, secret } = await client.tokens.createCredential({
     principal,
     label,
-    scope,
+    scope: scope ?? '',
     expiresMs: BigInt(Math.round(expiresMs)),
     publicKey: file ? publicKeyOf(file) : new Uint8Array(0),
   })

@@ -15,6 +15,7 @@ import {
   withAdminSession,
   withClusterFlags,
 } from '../session.ts'
+import { parseScopeFlag } from './keys.ts'
 import { loadLogin, saveLogin } from './login-file.ts'
 import { anonymousOptions, readKeyFile, storeTokens } from './renewal.ts'
 
@@ -50,7 +51,11 @@ export function addLoginCommands(iam: Command): void {
       'file with the client secret, if the issuer requires one',
     )
     .option('--id-token-file <file>', 'file with an existing ID token (- for stdin)')
-    .option('--scope <scope>', 'restrict the session, such as "chainfire:kv:read@key/app/*"')
+    .option(
+      '--scope <scope>',
+      'restrict the session, such as "chainfire:kv:read@key/app/*"',
+      parseScopeFlag,
+    )
     .action(withAdminSession(login, anonymousOptions))
   withClusterFlags(
     iam.command('logout').description("Log out and revoke the session's tokens"),

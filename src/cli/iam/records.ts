@@ -12,6 +12,7 @@ import type {
 } from '../../core/iam/policy/records.ts'
 import type { Permission, PrincipalRef, Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
+import { NodeError } from '../../node/error.ts'
 import {
   type ChangeFlags,
   clusterCommand,
@@ -108,6 +109,11 @@ function addMemberCommands(change: Add): void {
       rewrite(session, flags, 'group', id, ({ record }) => {
         const removed = parsePrincipals(names)
         const { members } = record as GroupRecord
+        const absent = removed.find((each) => !members.some(isSame(each)))
+        if (absent !== undefined)
+          throw new NodeError(
+            `${nameOf(absent)} is not a member of ${id}; check the name with: plasma iam group show ${id}`,
+          )
         return { ...record, members: members.filter((each) => !removed.some(isSame(each))) }
       }),
     ),
