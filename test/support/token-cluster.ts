@@ -144,7 +144,7 @@ export class TokenNode extends TokenComponents {
 }
 
 async function loadCache(cache: TokenCache, store: RecordStore): Promise<void> {
-  const { rows } = unwrap(await store.page({ ...CACHED_RECORDS, limit: 1_000 }))
+  const { rows } = unwrap(await store.page({ ...CACHED_RECORDS, limit: 10_000 }))
   cache.startReload()
   for (const { key, value } of rows) {
     const change = decodeTokenChange(key, value)

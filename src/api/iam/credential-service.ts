@@ -7,6 +7,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { failure, type Outcome, success } from '../../core/iam/outcome.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import {
+  checkHasCredentials,
   checkIssuer,
   checkNewCredential,
   checkRevocation,
@@ -151,8 +152,11 @@ export function credentialService(
       catchInvalidField(async () => {
         const checked = await checkMayRevoke(principal, 'iam:token:revoke-all', call)
         if (!checked.ok) return statusOf(checked.problem)
+        const target = parsePrincipalField(principal)
+        const named = checkHasCredentials(policy.records, target)
+        if (!named.ok) return statusOf(named.problem)
         const auditInfo = auditInfoOf('iam:token:revoke-all', principal, call)
-        return toEmptyResponse(await revoker.revokeAll(parsePrincipalField(principal), auditInfo))
+        return toEmptyResponse(await revoker.revokeAll(target, auditInfo))
       }),
 
     putIssuer: (request, call) =>

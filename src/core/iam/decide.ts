@@ -13,6 +13,7 @@
  */
 
 import { isAction, isResource } from './pattern.ts'
+import { isLastingAdministration } from './policy/built-in-roles.ts'
 import {
   applicableDenies,
   applicableGuardrails,
@@ -23,7 +24,7 @@ import { type CompiledGuardrail, type Grant, PermissionSet } from './rules.ts'
 import { hashScopePath, newScopeHashes } from './scope-hash.ts'
 import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
-import { MAX_DECISION_STEPS, withinSteps } from './step-limit.ts'
+import { MAX_DECISION_STEPS, withinSteps, withoutLimit } from './step-limit.ts'
 import type { AuthorizationRequest, Decision, Permission } from './types.ts'
 
 /** Scratch space that avoids allocation. Safe to share because `decide` is synchronous. */
@@ -39,9 +40,20 @@ export function decide(snapshot: Snapshot, request: AuthorizationRequest): Decis
   return withinSteps(
     MAX_DECISION_STEPS,
     () => evaluate(snapshot, request),
-    () => snapshot.tooCostly,
+    () =>
+      mustDecide(snapshot, request)
+        ? withoutLimit(() => evaluate(snapshot, request))
+        : snapshot.tooCostly,
   )
 }
+
+/**
+ * A system administrator's IAM actions are decided however long that takes, because nobody could otherwise delete the costly rules.
+ * A tenant cannot abuse this: only the system's own rules are evaluated for such a request.
+ */
+const mustDecide = (snapshot: Snapshot, { principal, action }: AuthorizationRequest): boolean =>
+  isIamAction(action) &&
+  snapshot.grantsOf(principal).allows.some(({ binding }) => isLastingAdministration(binding))
 
 function evaluate(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   const { table, revision } = snapshot

@@ -42,6 +42,18 @@ export function chargeCallForListing(rules: number): void {
 export const stepsToCompare = (texts: readonly string[]): number =>
   texts.reduce((steps, { length }) => steps + 1 + (length >> 6), 0)
 
+/** Returns the result of `evaluate`, whose steps count towards no limit. */
+export function withoutLimit<T>(evaluate: () => T): T {
+  const [left, outer] = [stepsLeft, outerSteps]
+  stepsLeft = Number.POSITIVE_INFINITY
+  try {
+    return evaluate()
+  } finally {
+    stepsLeft = left
+    outerSteps = outer
+  }
+}
+
 /**
  * Returns the result of `evaluate`, or of `onTooMany` if that has needed more than `limit` steps. Limits can be nested: the steps
  * then count towards the outer limit too, and the next evaluation does not start once that is used up.

@@ -6,6 +6,7 @@
 import { checkKind } from '../durable/keys.ts'
 import type { PolicyRecord } from './policy/records.ts'
 import { formatId, parseId } from './resource-id.ts'
+import { MAX_SUBJECT_LENGTH } from './token/federation.ts'
 import type { Condition, Permission, PrincipalRef, Scope } from './types.ts'
 
 interface Unmatchable {
@@ -48,7 +49,15 @@ function inScope({ resource }: Scope): Unmatchable[] {
 }
 
 function inPrincipal(field: string, { kind, id }: PrincipalRef): Unmatchable[] {
-  if (kind !== 'federated' || (/^[^#]+#./s.test(id) && !id.includes(VARIABLE))) return []
+  if (kind !== 'federated') return []
+  if (
+    id.length - id.indexOf('#') - 1 > MAX_SUBJECT_LENGTH ||
+    id.indexOf('#') > MAX_SUBJECT_LENGTH
+  ) {
+    const advice = `a subject has at most ${MAX_SUBJECT_LENGTH} characters`
+    return found(field, `${kind}/${id.slice(0, 64)}…`, advice)
+  }
+  if (/^[^#]+#./s.test(id) && !id.includes(VARIABLE)) return []
   return found(field, `${kind}/${id}`, 'name one subject, as in federated/ISSUER#SUBJECT')
 }
 

@@ -59,6 +59,7 @@ describe('a rule that never matches', () => {
       [bindingOn('actor', `cart/${ID}`), /^scope\.resource: .*variables work only/],
       [bindingOn('key', 'shop/*'), /^scope\.resource: .*one resource/],
       [bindingTo(federated(`corp#${ID}`)), /^principal: .*ISSUER#SUBJECT/],
+      [bindingTo(federated(`corp#${'x'.repeat(461)}`)), /^principal: .*at most 460 characters/],
       [bindingTo(federated('corp')), /^principal: .*ISSUER#SUBJECT/],
       [{ of: 'group', record: group }, /^members\[0\]: /],
       [{ of: 'binding', record: { ...allow, effect: 'allow', condition } }, /^condition: .*string/],

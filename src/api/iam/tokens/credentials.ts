@@ -4,7 +4,7 @@ import type { AdminAuditInfo } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { subjectOf } from '../../../core/iam/token/claims.ts'
-import type { CredentialRecord } from '../../../core/iam/token/records.ts'
+import type { CredentialRecord, TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { TokenDeps } from './deps.ts'
 import { isSameHash, newApiKey, parseApiKey } from './opaque-tokens.ts'
@@ -27,11 +27,12 @@ export interface CredentialDeps
   readonly revoker: Revoker
 }
 
-/** Per principal, because their list is not paginated. Concurrent requests can exceed it slightly. */
+/** Per principal, because their list is not paginated. A node counts in its cache, which can lack the newest few. */
 const MAX_CREDENTIALS = 1000
 
 export class Credentials {
   readonly #deps: CredentialDeps
+  #replacements = 0
 
   constructor(deps: CredentialDeps) {
     this.#deps = deps
@@ -42,7 +43,8 @@ export class Credentials {
     auditInfo: AdminAuditInfo,
   ): Promise<Outcome<CreatedCredential>> {
     const { publicKey, ...rest } = request
-    if (this.#deps.cache.credentialsOf(rest.principal).size >= MAX_CREDENTIALS) return TOO_MANY
+    const replaced = this.#oneToReplace(rest.principal)
+    const replacedKeys = replaced === undefined ? [] : [tokenRecordKey('credential', replaced)]
     const apiKey = publicKey === undefined ? newApiKey(this.#deps.randomBytes) : undefined
     const id = apiKey?.id ?? (publicKey?.kid as string)
     const proof = apiKey?.hash ?? (publicKey?.bytes as Bytes)
@@ -56,15 +58,43 @@ export class Credentials {
     const key = tokenRecordKey('credential', id)
     // A key pair's ID is its thumbprint, so the revocation of its old tokens would also cover its new ones.
     const revocation = tokenRecordKey('revoked', id)
-    const changed = await this.#deps.store.change([key, revocation], (found) => {
+    const changed = await this.#deps.store.change([key, revocation, ...replacedKeys], (found) => {
       if (found.has(key)) return DUPLICATE_KEY
       if (found.has(revocation)) return DELETED_KEY
-      const rows = [encodeTokenChange({ kind: 'credential', id, record })]
-      return success({ rows, value: undefined, auditInfo })
+      const changes: TokenChange[] = [{ kind: 'credential', id, record }]
+      // Hundreds of requests can be queued, and all of them would pass a check that was made before their turn.
+      if (this.#isFull(rest.principal)) {
+        const old =
+          replaced === undefined ? undefined : findTokenRecord(found, 'credential', replaced)
+        if (replaced === undefined || old === undefined || !this.#isRevoked(old)) return TOO_MANY
+        changes.push({ kind: 'credential', id: replaced, record: undefined })
+      }
+      return success({ rows: changes.map(encodeTokenChange), value: changes, auditInfo })
     })
     if (!changed.ok) return changed
-    this.#deps.cache.apply({ kind: 'credential', id, record })
+    for (const change of changed.value.value) this.#deps.cache.apply(change)
     return success({ id, secret: apiKey?.text })
+  }
+
+  #isFull(principal: PrincipalRef): boolean {
+    return this.#deps.cache.credentialsOf(principal).size >= MAX_CREDENTIALS
+  }
+
+  #isRevoked({ principal, epoch }: CredentialRecord): boolean {
+    return epoch < this.#deps.cache.epochOf(subjectOf(principal))
+  }
+
+  /**
+   * A thief may have filled the account before a revoke-all, and its owner then needs a new key. So a new credential takes the place of
+   * a revoked one. It never takes that of an expired one, because a clock with a wrong date would then destroy a valid credential.
+   */
+  #oneToReplace(principal: PrincipalRef): string | undefined {
+    if (!this.#isFull(principal)) return undefined
+    const revoked = [...this.#deps.cache.credentialsOf(principal)].filter(([, record]) =>
+      this.#isRevoked(record),
+    )
+    // Concurrent requests should not all choose the same one.
+    return revoked[this.#replacements++ % revoked.length]?.[0]
   }
 
   /** A credential ended by a revoke-all is listed as having expired at that time. */

@@ -1,7 +1,8 @@
 /** The built-in roles. They are part of the binary and cannot be changed. */
 
+import { depthOf } from '../grants.ts'
 import { ESCALATION_ACTIONS } from '../rules.ts'
-import type { Role } from '../types.ts'
+import type { Binding, Role } from '../types.ts'
 import type { RoleRecord } from './records.ts'
 
 const role = (id: string, title: string, ...actions: readonly string[]): RoleRecord => ({
@@ -28,6 +29,14 @@ const DATA = [
 ]
 
 export const SYSTEM_ADMIN = 'SystemAdmin'
+
+/** Whether a binding grants `SystemAdmin` for the whole system, without an expiry or a condition. */
+export const isLastingAdministration = (binding: Binding): boolean =>
+  binding.role === SYSTEM_ADMIN &&
+  binding.effect === 'allow' &&
+  depthOf(binding.scope) === 0 &&
+  binding.condition === undefined &&
+  binding.expiresAt === undefined
 
 export const BUILT_IN_RECORDS: readonly RoleRecord[] = [
   role(

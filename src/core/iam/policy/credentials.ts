@@ -3,7 +3,7 @@
  * action.
  */
 
-import { type Outcome, success } from '../outcome.ts'
+import { failure, type Outcome, success } from '../outcome.ts'
 import { ESCALATION_ACTIONS } from '../rules.ts'
 import { subjectOf } from '../token/claims.ts'
 import type { CredentialRecord } from '../token/records.ts'
@@ -101,6 +101,17 @@ export function checkRevocation(
   return catchRejection(() =>
     requireAll(records, grantor, requirementsToLockOut(principal, action, context)),
   )
+}
+
+/** A revocation for a misspelt name or a group must not look as if it had worked. A federated principal has no record to check. */
+export function checkHasCredentials(
+  records: RecordSource,
+  { kind, id }: PrincipalRef,
+): Outcome<undefined> {
+  if (kind === 'group')
+    return failure('invalid', `group/${id} has no credentials; revoke each of its members`)
+  if (kind === 'federated' || records.get(kind, id) !== undefined) return success(undefined)
+  return failure('not-found', `${kind}/${id} does not exist, so nothing was revoked`)
 }
 
 /** The caller who configures an OIDC issuer can log in as any of its subjects. */

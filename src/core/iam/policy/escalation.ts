@@ -213,9 +213,16 @@ export class EscalationGuard {
         ? []
         : 'kind' in restriction
           ? guardrailLimits(restriction, this.#grantor.principal)
-          : [denyLimit(permissionsOf(this.#records, restriction.role))])
+          : this.#denyLimits(restriction))
     this.#limits.set(restriction, limits)
     return limits
+  }
+
+  /** A deny whose condition exempts the caller is no limit. It could otherwise stop the last administrator from deleting it. */
+  #denyLimits({ condition, role }: Binding): Limit[] {
+    const isExempt =
+      condition && evaluateForPrincipal(condition, this.#grantor.principal) === 'false'
+    return isExempt ? [] : [denyLimit(permissionsOf(this.#records, role))]
   }
 
   #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {

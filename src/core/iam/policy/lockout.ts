@@ -9,7 +9,7 @@ import { depthOf } from '../grants.ts'
 import { ownerLevel } from '../restrictions.ts'
 import { compilePermission, covers, overlaps } from '../rules.ts'
 import type { Condition, Guardrail, Permission, PrincipalRef } from '../types.ts'
-import { SYSTEM_ADMIN } from './built-in-roles.ts'
+import { isLastingAdministration } from './built-in-roles.ts'
 import {
   activeAccountsOf,
   type Draft,
@@ -68,13 +68,9 @@ export function hasAdministrator(
     !guardrails.some((guardrail) => mayForbid(guardrail, account)) &&
     !denies.some(({ accounts, condition }) => accounts.has(name) && mayHold(condition, account))
   return bindings.some(
-    ({ scope, effect, role, condition, expiresAt, principal }) =>
-      role === SYSTEM_ADMIN &&
-      effect === 'allow' &&
-      depthOf(scope) === 0 &&
-      condition === undefined &&
-      expiresAt === undefined &&
-      [...activeAccountsOf(principal, records)].some(isUnrestricted),
+    (binding) =>
+      isLastingAdministration(binding) &&
+      [...activeAccountsOf(binding.principal, records)].some(isUnrestricted),
   )
 }
 

@@ -10,7 +10,7 @@ type Claims = Readonly<Record<string, unknown>>
  * The limit of OpenID Connect. With `federated/`, the issuer's ID and `#`, a subject still fits in
  * the 512 characters of a stored name.
  */
-const MAX_SUBJECT_LENGTH = 460
+export const MAX_SUBJECT_LENGTH = 460
 /**
  * Matches control characters, and unpaired surrogates and U+FFFD, which could make two subjects
  * equal once they are decoded or stored.

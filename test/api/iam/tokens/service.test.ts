@@ -330,6 +330,25 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.ok(caller instanceof Status)
   })
 
+  it('of one principal stop at the limit although they are requested together, and revoked ones make room', async () => {
+    const principal: PrincipalRef = { kind: 'user', id: 'hoarder' }
+    const fields = { label: '', scope: '', createdMs: 0, expiresMs: 0, publicKey: undefined }
+    const create = () => first.credentials.create({ principal, ...fields }, NOTE)
+    const outcomes: string[] = []
+    for (let round = 0; round < 7; round++)
+      outcomes.push(...(await Promise.all(Array.from({ length: 150 }, create))).map(reasonOf))
+    // A request can begin just before the cache has the credential of the one before it.
+    const count = outcomes.indexOf('in-use')
+    assert.ok(count === 1000 || count === 1001, `${count} were created`)
+    assert.equal(outcomes.lastIndexOf('done'), count - 1)
+
+    unwrap(await first.revoker.revokeAll(principal, { ...NOTE, atMs: world.clock.wallMs() }))
+    const created = (await Promise.all([create(), create()])).map((each) => unwrap(each).id)
+    const listed = first.credentials.list(principal).map(([id]) => id)
+    assert.equal(listed.length, count)
+    assert.ok(created.every((id) => listed.includes(id)))
+  })
+
   it('are denied after too many failed logins, except for a valid key', async () => {
     const fields = {
       label: '',

@@ -134,3 +134,20 @@ it("a project's costly rules stop neither its superiors from deleting them, nor 
   ]
   assert.equal(policy.change(olga, ...deletions), 'done', policy.error)
 })
+
+it("the system's own costly rules deny its administrator's reads, but not their deletion", () => {
+  const policy = policyWith(
+    guardrail('costly', {}, COSTLY),
+    roleBinding(
+      'deny',
+      root,
+      'SystemAdmin',
+      {},
+      { effect: 'deny', condition: conditionWithSteps(250_000) },
+    ),
+  )
+  assert.equal(decide(policy.records.snapshot, readOf(root)).reason, 'too-costly')
+  assert.equal(policy.change(root, remove('guardrail', 'costly')), 'done', policy.error)
+  assert.equal(policy.change(root, remove('binding', 'deny')), 'done', policy.error)
+  assert.equal(decide(policy.records.snapshot, readOf(root)).reason, 'allowed')
+})
