@@ -1,6 +1,6 @@
 /** Derives from a schedule how closely cluster time must follow true time. The checkers of TTLs allow for that much. */
 
-import { nodeNames, type Schedule } from '../engine/faults/schedule.ts'
+import { type Fault, nodeNames, type Schedule } from '../engine/faults/schedule.ts'
 import { RESTORE_MARGIN_MS } from './disasters.ts'
 
 /** Cluster time ignores a smaller disagreement among the nodes' clocks. See `src/core/flaredb/clock/cluster-time.ts`. */
@@ -11,6 +11,7 @@ const BURST_MS = 32
 export const EXACT_CLOCK_ERROR_MS = TOLERANCE_MS + BURST_MS
 /** No run lasts longer, so drift adds up for at most this long. */
 const RUN_MS = 300_000
+const RESTARTS: readonly Fault['kind'][] = ['crash', 'crash-shard', 'stop', 'throw']
 
 /** Returns undefined unless a majority of the nodes has about the right date throughout, as the guarantees demand. */
 export function clockErrorMs({
@@ -37,9 +38,11 @@ export function clockErrorMs({
     'latencyUs' in each ? each.latencyUs[1] : 0,
   )
   const spreadMs = Math.max(...skewsMs) - Math.min(...skewsMs) + (2 * driftPpm * RUN_MS) / 1_000_000
-  // A restore adds its margin to the end of the window of timestamps that the backup has.
+  // A restore adds its margin to the end of the window of timestamps that the backup has. Until the clocks have caught up with
+  // that, a restarted oracle does not wait for its predecessor's window either.
+  const restarts = faults.filter(({ kind }) => RESTARTS.includes(kind)).length
   const restoreMs = workload.background?.includes('restore')
-    ? RESTORE_MARGIN_MS + (cluster.flare?.windowMs ?? 0)
+    ? RESTORE_MARGIN_MS + (1 + restarts) * (cluster.flare?.windowMs ?? 0)
     : 0
   return restoreMs + spreadMs + Math.max(0, ...latenciesUs) / 1000 + EXACT_CLOCK_ERROR_MS
 }

@@ -39,6 +39,7 @@ import { FlareWorkload } from './workload/workload.ts'
 const SECOND = 1_000_000
 /** The time that each step of the setup and of the recovery may take. */
 const PHASE_US = 60 * SECOND
+const RESTART_US = 3 * SECOND
 const POLL_US = 250_000
 const BACKUP_TIMEOUT_MS = 5000
 
@@ -77,6 +78,10 @@ export class FlareSuite implements Suite {
       takeOperation: () => sim.takeOperation(),
       isIdle: () => sim.isIdle,
       onDrop: (id) => this.#invariants.disks.droppedNamespaces.add(id),
+      restartNodes: async () => {
+        for (const node of world.nodes.filter(({ up }) => up)) sim.injector.holdDown(node)()
+        await this.#host.sleep('recovery', RESTART_US)
+      },
     })
     const { hot, lists } = this.#workload.keys
     const admin = shippedAdmin(this.#workload.newCaller('scheduler'))

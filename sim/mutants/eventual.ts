@@ -16,7 +16,17 @@ export const EVENTUAL = [
   mutant(
     'quota-misses-moved-region',
     "the rows that a new replica has fetched count towards an eventual namespace's quota",
-    edit('actors/flaredb/region/eventual/row-store.ts', 'this.onNewRow?.(stored)', ''),
+    edit('actors/flaredb/region/eventual/row-store.ts', 'this.onGrowth?.(stored[0], growth)', ''),
+  ),
+  mutant(
+    'quota-misses-longer-values',
+    "an overwrite with a longer value counts towards an eventual namespace's quota",
+    edit('actors/flaredb/region/eventual/row-store.ts', 'bytes: bytes - oldBytes', 'bytes: 0'),
+  ),
+  mutant(
+    'quota-counts-overwrites-for-ever',
+    'an eventual namespace that only seems to be at its quota soon accepts puts again',
+    edit('actors/flaredb/region/eventual/replica.ts', 'this.#antiEntropy.measureSoon()', ''),
   ),
   mutant(
     'quota-misses-other-replicas',

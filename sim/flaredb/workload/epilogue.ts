@@ -105,12 +105,17 @@ export async function checkQuota(caller: Caller): Promise<string[]> {
 /** Each of these prefixes gets a region, and so many keys. No region reaches the quota by itself. */
 const QUOTA_PREFIXES = ['b', 'h', 'p']
 const KEYS_PER_PREFIX = 3
+const LONG_VALUE_BYTES = 300
 
 /**
- * Checks that the quota of an eventual namespace counts the keys of all its regions, whichever replica has accepted them. The
- * namespace must be empty and eventual.
+ * Checks that the quota of an eventual namespace counts the keys and bytes of all its regions, whichever replica has accepted
+ * them, and nothing else. The namespace must be empty and eventual.
  */
-export async function checkEventualQuota(caller: Caller, namespace: string): Promise<string[]> {
+export async function checkEventualQuota(
+  caller: Caller,
+  namespace: string,
+  restartNodes?: () => Promise<void>,
+): Promise<string[]> {
   const { history } = caller.shared
   await persist(caller, async () => {
     const [only, ...others] = await listRegions(caller, namespace)
@@ -120,23 +125,44 @@ export async function checkEventualQuota(caller: Caller, namespace: string): Pro
   })
   const maxKeys = QUOTA_PREFIXES.length * KEYS_PER_PREFIX
   await persist(caller, () => setQuota(caller, namespace, { maxKeys }))
-  const put = (key: string) =>
+  const put = (key: string, bytes = 0) =>
     persist(caller, async () => {
       const index = history.calls.length
-      if (await putEventually(caller, namespace, key)) return 'accepted'
+      const value = caller.choose.uniqueText().padEnd(bytes, '.')
+      if (await putEventually(caller, namespace, key, 0n, value)) return 'accepted'
       return (
         history.calls.slice(index, index + 1).flatMap(failuresOf)[0]?.reason === 'quota' &&
         'refused'
       )
     })
-  for (const prefix of QUOTA_PREFIXES)
-    for (let i = 0; i < KEYS_PER_PREFIX; i++) await put(`${prefix}-quota-${i}`)
-  await caller.sleep(QUOTA_DELAY_US)
-  const outcome = await put('b-quota-excess')
+  const problems: string[] = []
+  const expect = async (outcome: 'accepted' | 'refused', problem: string): Promise<void> => {
+    await caller.sleep(QUOTA_DELAY_US)
+    if ((await put('b-quota-excess')) !== outcome) problems.push(`${namespace} ${problem}`)
+  }
+  const keys = QUOTA_PREFIXES.flatMap((prefix) =>
+    Array.from({ length: KEYS_PER_PREFIX }, (_, i) => `${prefix}-quota-${i}`),
+  )
+  for (const key of keys) await put(key)
+  await expect('refused', 'accepted a put although its regions together were at its quota')
+
   await persist(caller, () => limitNamespace(caller, namespace, false))
-  return outcome === 'refused'
-    ? []
-    : [`${namespace} accepted a put although its regions together were at its quota`]
+  for (const key of keys)
+    await persist(caller, async () => (await put(key, LONG_VALUE_BYTES)) === 'accepted')
+  const maxBytes = keys.length * LONG_VALUE_BYTES
+  await persist(caller, () => setQuota(caller, namespace, { maxBytes }))
+  await expect('refused', 'accepted a put although longer values had filled its quota')
+
+  // A restarted replica does not know that these keys exist, and counts each of them twice at first.
+  await persist(caller, () => limitNamespace(caller, namespace, false))
+  await restartNodes?.()
+  for (const key of keys) await persist(caller, async () => (await put(key)) === 'accepted')
+  await persist(caller, () => setQuota(caller, namespace, { maxKeys: maxKeys + 2 }))
+  await caller.sleep(QUOTA_DELAY_US)
+  await expect('accepted', 'refused a put although overwrites had not added to its keys')
+
+  await persist(caller, () => limitNamespace(caller, namespace, false))
+  return problems
 }
 
 /**

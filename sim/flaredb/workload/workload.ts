@@ -43,6 +43,8 @@ export interface WorkloadOptions {
   isIdle(): boolean
   /** Is called with the ID of a namespace that is about to be dropped. */
   onDrop?(id: number): void
+  /** Restarts the running nodes of the healed cluster, if the run can do that. */
+  readonly restartNodes?: () => Promise<void>
 }
 
 const SECOND = 1_000_000
@@ -229,7 +231,7 @@ export class FlareWorkload {
     if (other === undefined || !this.#background.includes('quotas')) return problems
     await dropNamespace(caller, other, this.#options.onDrop)
     await createNamespace(caller, other, 'eventual')
-    problems.push(...(await checkEventualQuota(caller, other)))
+    problems.push(...(await checkEventualQuota(caller, other, this.#options.restartNodes)))
     await settleMode(caller, other, converge)
     return problems
   }

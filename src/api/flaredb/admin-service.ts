@@ -1,6 +1,7 @@
 /** `flaredb.v1.Admin`: manages namespaces, regions and stores, and allocates timestamps. */
 
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
+import { type Bytes, compareBytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import { MAX_TIMESTAMPS_PER_REQUEST } from '../../core/flaredb/oracle/allocator.ts'
 import {
@@ -158,6 +159,8 @@ export function adminService(
       if (keys.length > MAX_SPLIT_KEYS) {
         return invalid(`${keys.length} split keys exceed the limit of ${MAX_SPLIT_KEYS}`)
       }
+      if (keys.some((key, i) => i > 0 && compareBytes(keys[i - 1] as Bytes, key) >= 0))
+        return invalid('the split keys must be in ascending order, and differ from each other')
       return checkKeys(keys) ?? addOperator(call, region, { action: 'split', keys })
     },
 

@@ -11,6 +11,7 @@ import type { Calls } from './calls.ts'
 import { FlareError, rangeDeleteError, Undetermined } from './errors.ts'
 import { opOf, type PutOptions } from './namespace.ts'
 import { checkRangeToDelete, type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
+import { wireTtl } from './ttl.ts'
 
 const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
 /** Eventual writes are safe to retry: a duplicate has the same effect as a single later write. */
@@ -92,7 +93,7 @@ export class EventualNamespace {
     value: Text,
     { ttlMs = 0, after = 0n, ...options }: EventualPutOptions = {},
   ): Promise<bigint> {
-    const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: BigInt(ttlMs) }
+    const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: wireTtl(ttlMs) }
     const request = { ...row, namespace: this.name, after }
     const callOptions = { ...options, ...REPEATABLE }
     return (await this.#calls.write(SERVICE, METHODS.rawPut, request, callOptions)).version

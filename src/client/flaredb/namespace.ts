@@ -17,6 +17,7 @@ import type { Calls } from './calls.ts'
 import { FlareError, rangeDeleteError, Undetermined, VersionMismatch } from './errors.ts'
 import { checkRangeToDelete, type Range, rangeOf, scanPages } from './range.ts'
 import type { Sessions } from './session.ts'
+import { wireTtl } from './ttl.ts'
 import { Watch, type WatchOptions } from './watch.ts'
 
 const KV = KvDefinition
@@ -115,7 +116,7 @@ export class Namespace {
 
   /** Returns the key's new version. */
   async put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
-    const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: BigInt(ttlMs) }
+    const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: wireTtl(ttlMs) }
     return (await this.#write(KV, KV.methods.put, row, [row.key], options)).response.version
   }
 
@@ -138,7 +139,7 @@ export class Namespace {
       key: bytesOf(key),
       value: bytesOf(value),
       expectedVersion: expect,
-      ttlMs: BigInt(ttlMs),
+      ttlMs: wireTtl(ttlMs),
     }
     const result = await this.#write(CAS, CAS.methods.compareAndSwap, row, [row.key], options)
     const { success, currentVersion, newVersion } = result.response
@@ -336,7 +337,7 @@ export function opOf(op: BatchOp): RawOp {
   return {
     key,
     action: { $case: 'put', value },
-    ttlMs: BigInt(op.ttlMs ?? 0),
+    ttlMs: wireTtl(op.ttlMs),
     expiresMs: op.expiresMs,
   }
 }

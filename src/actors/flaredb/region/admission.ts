@@ -8,11 +8,19 @@ const BUSY_RETRY_MS = 200
 
 export class Admission {
   /** Undefined if the namespace has no known quota. */
-  quota: Quota | undefined
+  #quota: Quota | undefined
   readonly #disk: DiskAdmission
+  readonly #onQuotaReached: () => void
 
-  constructor(disk: DiskAdmission) {
+  /** `onQuotaReached` is called for each write that the quota refuses, and each time the store reports that the namespace is full. */
+  constructor(disk: DiskAdmission, onQuotaReached: () => void) {
     this.#disk = disk
+    this.#onQuotaReached = onQuotaReached
+  }
+
+  setQuota(quota: Quota | undefined): void {
+    this.#quota = quota
+    this.#checkQuota({ rows: 0, bytes: 0 })
   }
 
   /** Writes that delete data or finish transactions are still admitted when space is low. */
@@ -20,6 +28,12 @@ export class Admission {
     const reason = this.#disk.checkWrite(addsData)
     if (reason === 'overloaded') return { reason: 'busy', retryMs: BUSY_RETRY_MS }
     if (reason !== undefined) return { reason }
-    return this.quota && addsData() ? checkQuota(this.quota, size) : undefined
+    return this.#quota && addsData() ? this.#checkQuota(size) : undefined
+  }
+
+  #checkQuota(size: Size): RegionError | undefined {
+    const error = this.#quota && checkQuota(this.#quota, size)
+    if (error !== undefined) this.#onQuotaReached()
+    return error
   }
 }

@@ -88,7 +88,9 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     const leadership = new Leadership(replica)
     this.replica = replica
     this.leadership = leadership
-    this.#admission = new Admission(replica.raftPeer.admission)
+    this.#admission = new Admission(replica.raftPeer.admission, () =>
+      this.eventual?.onQuotaReached(),
+    )
     const commands = new Commands(replica, leadership, this.#admission)
     this.#commands = commands
     this.#reads = new Reads(replica, leadership, commands)
@@ -207,9 +209,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
         this.#merged = true
       },
       'safe-point': ({ safePoint }) => this.#gc.onSafePoint(safePoint),
-      quota: ({ quota }) => {
-        this.#admission.quota = quota
-      },
+      quota: ({ quota }) => this.#admission.setQuota(quota),
       report: () => {
         this.#heartbeat.markDue()
         this.#coprocessor?.onReport()

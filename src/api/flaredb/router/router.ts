@@ -88,7 +88,7 @@ const QUEUE_SHARE = 7 / 8
 
 const COMMIT_UNDETERMINED = errorOutcome(
   'undetermined',
-  'the reply to this commit was lost, so it may have been applied; read before writing again',
+  'the outcome of this commit could not be found out, so it may have been applied; read before writing again',
 )
 
 const RESERVED = errorOutcome(

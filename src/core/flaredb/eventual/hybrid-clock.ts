@@ -112,7 +112,9 @@ export const isTooFarAhead = (ms: number, wallMs: number): boolean =>
  * Caches the timestamps of recently written keys, so that most replicated rows can be merged
  * without a disk read. Pin it while a disk read must be checked against later writes.
  */
-export class RecentTimestamps extends GenerationCache<HybridTimestamp> {
+export class RecentTimestamps<
+  T extends HybridTimestamp = HybridTimestamp,
+> extends GenerationCache<T> {
   #floor: HybridTimestamp
 
   constructor(floor: HybridTimestamp) {

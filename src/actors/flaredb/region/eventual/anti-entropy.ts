@@ -36,6 +36,8 @@ type Sender<K extends keyof EventualProtocol> = SenderOf<EventualProtocol, K>
 const MIN_TIMER_MS = 5
 /** Until the first sweep after a start, split or merge, tombstones count towards the quota again. */
 const FIRST_SWEEP_MS = 1000
+/** The sweeps for a quota read at most about 8 MB per second of one region. */
+const MEASURED_BYTES_PER_MS = 8000
 /** Applies separately to `compare-ranges` and `fetch-rows`. */
 const MAX_CONCURRENT_REQUESTS = 16
 /** The time of the last repair is persisted at most this often per tombstone retention period. */
@@ -62,6 +64,7 @@ export class AntiEntropy {
   #sweep: TombstoneSweep | undefined
   /** The time that the oracle has last told. A node that starts alone has only its own clock, which may be wrong. */
   #confirmedMs = 0
+  #isMeasurementDue = false
   #pendingCompares = 0
   #pendingFetches = 0
 
@@ -79,6 +82,18 @@ export class AntiEntropy {
   recountTombstones(): void {
     this.#rows.forgetTombstones()
     this.#sweepTimer.start(FIRST_SWEEP_MS)
+  }
+
+  /**
+   * Call it when the namespace seems to be at its quota. The size counts deleted keys, and some overwritten ones twice, so a sweep
+   * should tell soon whether there is room after all. The delay grows with the size, so that a client cannot keep the disk busy.
+   */
+  measureSoon(): void {
+    if (this.#rows.isMeasured || this.#isMeasurementDue) return
+    this.#isMeasurementDue = true
+    this.#sweepTimer.start(
+      FIRST_SWEEP_MS + Math.ceil(this.#rows.size.bytes / MEASURED_BYTES_PER_MS),
+    )
   }
 
   /** Starts a session with the peer that is due, or sets the timer for the next one. */
@@ -209,7 +224,7 @@ export class AntiEntropy {
     const { sweepIntervalMs, expiryMarginMs } = this.#replica.flare.region
     this.#sweepTimer.start(sweepIntervalMs)
     const hasDeadRows = this.#rows.unsweptSinceMs + expiryMarginMs < this.#context.wallMs
-    if (!hasDeadRows && !this.#canPurge()) return
+    if (!hasDeadRows && !this.#canPurge() && !this.#isMeasurementDue) return
     this.#replica.requestTimestamps(1, (now) => {
       if (now !== undefined) this.#confirmedMs = physicalMs(now)
       // Only `stop` leaves the timer unset.
@@ -218,6 +233,7 @@ export class AntiEntropy {
   }
 
   #newSweep(): TombstoneSweep {
+    this.#isMeasurementDue = false
     const nowMs = Math.min(this.#context.wallMs, this.#confirmedMs)
     return new TombstoneSweep(this.#rows, nowMs, this.#replica.flare.region.expiryMarginMs)
   }

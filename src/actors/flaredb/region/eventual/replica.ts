@@ -126,6 +126,11 @@ export class EventualReplica {
     return [...ops, this.rows.stateOp()]
   }
 
+  /** Call it when the namespace seems to be at its quota. */
+  onQuotaReached(): void {
+    this.#antiEntropy.measureSoon()
+  }
+
   onMerge(source: RegionId): void {
     const size = this.#inherit(source)?.size
     if (size !== undefined) this.rows.addSize(size.rows, size.bytes)

@@ -58,10 +58,15 @@ interface DecodedRow {
   readonly name: string
 }
 
+/** The timestamp of a key's row, and the bytes that it adds to the size. */
+interface RecentRow extends HybridTimestamp {
+  readonly bytes: number
+}
+
 export class RowStore {
   readonly keys: EventualKeys
   readonly clock: HybridClock
-  readonly recent: RecentTimestamps
+  readonly recent: RecentTimestamps<RecentRow>
   readonly outbox = new Outbox<Row>()
   /** The number of rows written since the replica was loaded. */
   writes = 0
@@ -69,8 +74,10 @@ export class RowStore {
   unsweptSinceMs: number
   /** For each other replica, the start of the last completed anti-entropy session with it. */
   repairTimesMs: readonly number[] = []
-  /** Is told of each row that adds to the size. A sweep sets it, because the sweep cannot see a row behind its position. */
-  onNewRow: ((stored: Row) => void) | undefined
+  /** Is told what each write adds to the size. A sweep sets it, because the sweep cannot see a write behind its position. */
+  onGrowth: ((storedKey: Bytes, growth: Size) => void) | undefined
+  /** False until a sweep has measured the rows, and again after a write. A write does not read the row that it may replace. */
+  isMeasured = false
   readonly #replica: Replica
   readonly #context: Context
   readonly #data: EventualData
@@ -102,7 +109,7 @@ export class RowStore {
     return this.#state.synced
   }
 
-  /** An estimate, which each complete anti-entropy session corrects. */
+  /** An estimate, which each sweep corrects. */
   get size(): Size {
     return this.#data.size
   }
@@ -156,7 +163,7 @@ export class RowStore {
     for (const row of rows) {
       const stored = eventualRow(this.keys, row)
       const name = keyToString(stored[0])
-      this.#put({ stored, row, name }, this.recent.get(name) !== undefined, ops)
+      this.#put({ stored, row, name }, this.recent.get(name)?.bytes, ops)
       const peers = this.outbox.add(stored, rowBytes(stored), this.#context.nowMs)
       for (const peer of peers) overflowed.add(peer)
     }
@@ -309,7 +316,7 @@ export class RowStore {
   #mergeByCache(incoming: DecodedRow, ops: StoreOp[]): boolean {
     const cached = this.recent.get(incoming.name)
     const order = compareTimestamps(incoming.row.timestamp, cached ?? this.recent.floor)
-    if (order > 0) this.#accept(incoming, cached !== undefined, ops)
+    if (order > 0) this.#accept(incoming, cached?.bytes, ops)
     if (cached !== undefined) return order !== 0
     if (order > 0) this.#context.mark('eventual.blind-write')
     return order > 0
@@ -322,24 +329,28 @@ export class RowStore {
     if (cached !== undefined && compareTimestamps(row.timestamp, cached) < 0) return
     const local = value && readEventualRow([stored[0], value])
     if (local !== undefined && laterRow(local, row) === local) return
-    this.#accept(incoming, local !== undefined, ops)
+    this.#accept(incoming, cached?.bytes ?? (value && diskBytesOf([stored[0], value])), ops)
   }
 
-  #accept(incoming: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
+  #accept(incoming: DecodedRow, oldBytes: number | undefined, ops: StoreOp[]): void {
     this.clock.observe(incoming.row.timestamp)
-    this.#put(incoming, overwrites, ops)
+    this.#put(incoming, oldBytes, ops)
   }
 
-  #put({ stored, row, name }: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
-    const frees = row.kind === 'tombstone' ? this.#estimateFreed() : 0
+  /** `oldBytes` is the size of the row that this one replaces. If it is unknown, the row counts as new, so the size is never too low. */
+  #put({ stored, row, name }: DecodedRow, oldBytes: number | undefined, ops: StoreOp[]): void {
+    const frees = row.kind === 'tombstone' ? this.#estimateFreed(oldBytes) : 0
     if (row.kind === 'put') this.#freeableBytes += diskBytesOf(stored)
     ops.push({ type: 'put', key: stored[0], value: stored[1], frees })
-    this.recent.set(name, row.timestamp)
+    const bytes = diskBytesOf(stored)
+    const { ms, counter, writer } = row.timestamp
+    this.recent.set(name, { ms, counter, writer, bytes })
     this.writes += 1
-    if (this.#tombstoneKeys.delete(name) || !overwrites) {
-      this.addSize(1, diskBytesOf(stored))
-      this.onNewRow?.(stored)
-    }
+    const isNew = this.#tombstoneKeys.delete(name) || oldBytes === undefined
+    const growth = isNew ? { rows: 1, bytes } : { rows: 0, bytes: bytes - oldBytes }
+    this.addSize(growth.rows, growth.bytes)
+    this.onGrowth?.(stored[0], growth)
+    this.isMeasured = false
     const deadMs = deletionTimeOf(row)
     this.unsweptSinceMs = Math.min(this.unsweptSinceMs, deadMs ?? Infinity)
     const { oldestDeletionMs } = this.#state
@@ -348,9 +359,9 @@ export class RowStore {
     }
   }
 
-  /** The row that a tombstone replaces is not read, so it is taken to have the average size. */
-  #estimateFreed(): number {
-    const bytes = Math.min(this.#freeableBytes, this.size.bytes / Math.max(1, this.size.rows))
+  /** The row that a tombstone replaces is not read, so it is taken to have the average size unless its own is known. */
+  #estimateFreed(oldBytes = this.size.bytes / Math.max(1, this.size.rows)): number {
+    const bytes = Math.min(this.#freeableBytes, oldBytes)
     this.#freeableBytes -= bytes
     return bytes
   }

@@ -8,6 +8,7 @@
 import { type Bytes, compareBytes, EMPTY } from '../../../../base/bytes.ts'
 import { deletionTimeOf, isPurgeable } from '../../../../core/flaredb/eventual/rows.ts'
 import type { HybridTimestamp } from '../../../../core/flaredb/eventual/types.ts'
+import type { Size } from '../../../../core/flaredb/region/types.ts'
 import type { Row } from '../../../../storage/store.ts'
 import { eventualRow, readEventualRow } from '../../rows/eventual.ts'
 import { diskBytesOf, type RowStore } from './row-store.ts'
@@ -38,7 +39,8 @@ export class TombstoneSweep {
     rows.updateState({ oldestDeletionMs: 0 })
     rows.unsweptSinceMs = Infinity
     rows.forgetOldTombstoneKeys()
-    rows.onNewRow = (stored) => this.#onNewRow(stored)
+    rows.onGrowth = (key, growth) => this.#onGrowth(key, growth)
+    rows.isMeasured = true
   }
 
   /** The caller must have pinned the store's recent timestamps since it has read the page. */
@@ -80,13 +82,15 @@ export class TombstoneSweep {
   }
 
   abort(): void {
+    this.#rows.isMeasured = false
     this.#record(this.#previous.oldestDeadMs, this.#previous.unsweptSinceMs)
   }
 
   /** A new replica gets all its rows in this way: its session visits an empty page, and then fetches what the page lacks. */
-  #onNewRow(stored: Row): void {
-    if (this.#hasSeenLastPage || compareBytes(stored[0], this.#position) <= 0)
-      addRow(this.#size, stored)
+  #onGrowth(storedKey: Bytes, { rows, bytes }: Size): void {
+    if (!this.#hasSeenLastPage && compareBytes(storedKey, this.#position) > 0) return
+    this.#size.rows += rows
+    this.#size.bytes = Math.max(0, this.#size.bytes + bytes)
   }
 
   #countTombstone(stored: Row): void {
@@ -97,7 +101,7 @@ export class TombstoneSweep {
 
   #record(oldestDeadMs: number, unsweptSinceMs: number): void {
     const rows = this.#rows
-    rows.onNewRow = undefined
+    rows.onGrowth = undefined
     rows.updateState({ oldestDeletionMs: earlier(oldestDeadMs, rows.state.oldestDeletionMs) })
     rows.unsweptSinceMs = Math.min(rows.unsweptSinceMs, unsweptSinceMs)
   }
