@@ -1,6 +1,7 @@
 /** `plasma iam login`, `logout`, `whoami` and `token`. */
 
 import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import { signAssertion } from '../../client/iam/key-file.ts'
@@ -73,7 +74,9 @@ async function login({ client, out }: Session, flags: LoginFlags): Promise<void>
     proof: await proofOf(flags),
     scope: flags.scope ?? '',
   })
-  const { expiresMs } = storeTokens(flags.endpoints, issued, flags.keyFile ?? '')
+  // A later command renews the login from this file, perhaps in another directory.
+  const keyFile = flags.keyFile === undefined ? '' : resolve(flags.keyFile)
+  const { expiresMs } = storeTokens(flags.endpoints, issued, keyFile)
   const renews = issued.refreshToken !== '' || flags.keyFile !== undefined
   const until = renews ? '' : ` until ${new Date(expiresMs).toISOString()}`
   out.result({ expiresMs, renews }, `logged in${until}`)

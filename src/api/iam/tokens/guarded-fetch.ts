@@ -99,6 +99,8 @@ function get(url: URL, options: RequestOptions): Promise<IncomingMessage> {
     const headers = { accept: 'application/json, application/jwk-set+json', 'user-agent': 'plasma' }
     request(url, { ...options, headers, signal, agent: false }, done)
       .on('error', (error) => fail(toFetchError(url, error)))
+      // A response with the status 101 causes neither a `response` nor an `error`.
+      .on('close', () => fail(new FetchError(`${url.origin} has closed the connection`)))
       .end()
   })
 }

@@ -76,6 +76,11 @@ describe('fetching from an external issuer', { timeout: 60_000 }, () => {
     respond = (_request, response) => response.end(`"${'x'.repeat(300_000)}"`)
     await assertRejected(origin, [origin])
   })
+  it('fails, and does not hang, if the provider switches protocols', async () => {
+    respond = ({ socket }) =>
+      socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n')
+    await assertRejected(origin, [origin])
+  })
 })
 
 describe('a token of an external issuer', () => {
