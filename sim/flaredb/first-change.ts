@@ -37,6 +37,13 @@ export async function checkFirstChange(
 ): Promise<string[]> {
   const { world, injector } = sim
   const { host } = caller.shared
+  // A region that was created during a fault may still lack its third replica.
+  await persist(caller, async () => {
+    const regions = await listRegions(caller)
+    const votersOf = ({ peers }: (typeof regions)[number]) =>
+      peers.filter(({ learner }) => !learner)
+    return regions.length > 0 && regions.every((region) => votersOf(region).length >= 3)
+  })
   // The placement driver has not missed the node yet, and gives it replicas of the new namespaces.
   const restart = injector.holdDown(caller.random.pick(world.nodes))
   for (const namespace of [CHANGING, BYSTANDER]) await createNamespace(caller, namespace, 'strong')

@@ -184,6 +184,7 @@ export class FlareSuite implements Suite {
     const conditions = {
       keepVersionsMs: this.#sim.schedule.cluster.flare?.keepVersionsMs ?? 0,
       clockErrorMs: clockErrorMs(this.#sim.schedule),
+      hasRestore: this.#has('restore'),
       isUndisturbed: isUndisturbed(this.#sim.schedule),
       // The disks show which eventual writes have won.
       keepsEventualWrites: false,

@@ -113,6 +113,15 @@ export const MODE = [
     ),
   ),
   mutant(
+    'conversion-ahead-of-clocks',
+    "a change to eventual mode does not start the replicas' clocks at timestamps that a restore has moved ahead",
+    edit(
+      'actors/flaredb/placement-driver/mode-changes.ts',
+      'aheadMs <= MAX_CLOCK_SKEW_MS / 4',
+      'aheadMs <= MAX_CLOCK_SKEW_MS * 1000',
+    ),
+  ),
+  mutant(
     'change-waits-for-other-locks',
     'a change of mode does not wait for the transactions of other namespaces',
     edit(

@@ -11,6 +11,8 @@ export interface Conditions {
   readonly keepVersionsMs: number
   /** How far cluster time may wander from true time. It is undefined if the faults include wrong dates on a majority. */
   readonly clockErrorMs: number | undefined
+  /** Whether the run includes a restore, which moves timestamps ahead of cluster time. */
+  readonly hasRestore?: boolean
   /** Whether nothing fails in the run, although regions and leaders may move. See `undisturbed.ts`. */
   readonly isUndisturbed: boolean
   /** Whether the faults of the run leave an acknowledged eventual write in place until a later write replaces it. */

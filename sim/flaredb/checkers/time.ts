@@ -41,6 +41,39 @@ export function* checkTime(context: Context): Generator<Violation> {
       )
   }
   yield* checkRate(context)
+  yield* checkEventualVersions(context)
+}
+
+/** This is well below the margin of a restore, and well above what restarts and the bound of a replica's clock can add. */
+const MAX_EVENTUAL_LEAD_MS = 4000
+
+/**
+ * Replicas refuse each other's rows if those are ahead of cluster time. A restore needs a cluster of one node, which cannot show that
+ * loss. So this checks its cause: the versions of eventual writes must not follow the timestamps that the restore has moved ahead.
+ */
+function* checkEventualVersions({
+  calls,
+  clockErrorMs,
+  hasRestore,
+}: Context): Generator<Violation> {
+  if (!hasRestore || clockErrorMs === undefined) return
+  const offsetMs = (timestamp: bigint, { returnUs = 0 }: FlareCall) =>
+    msOf(timestamp) - returnUs / 1000
+  const first = calls.find((call) => issuedFor(call) !== undefined)
+  if (first === undefined) return
+  for (const call of calls) {
+    if (call.type !== 'write' || call.mode !== 'eventual') continue
+    const version = resultOf(call)?.parts[0]?.version
+    if (version === undefined) continue
+    const baseMs = msOf(issuedFor(first) as bigint) - first.invokeUs / 1000
+    const leadMs = Math.round(offsetMs(version, call) - baseMs)
+    if (leadMs > MAX_EVENTUAL_LEAD_MS)
+      return yield finding(
+        'eventual',
+        call,
+        `got a version that was ${leadMs} ms ahead of cluster time`,
+      )
+  }
 }
 
 /** Each timestamp bounds the offset of cluster time from true time. All these bounds must leave room for one offset. */

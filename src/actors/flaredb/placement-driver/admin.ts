@@ -11,6 +11,7 @@ import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts
 import { removeStore } from '../../../core/flaredb/placement/remove-store.ts'
 import { explain } from '../../../core/flaredb/placement/rules.ts'
 import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
+import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import type { OperatorStep, RegionId, RegionPeer } from '../../../core/flaredb/region/types.ts'
 import { memberNamed } from '../../../core/membership/roster.ts'
 import type { Handlers } from '../../../runtime/index.ts'
@@ -54,8 +55,9 @@ export class Admin {
         if (namespace !== undefined && region.descriptor.namespace !== namespace) continue
         if (matches.push(region) > pageSize) break
       }
-      const regions = matches.slice(0, pageSize).map((region) => this.#regionView(region))
-      this.#state.reply(caller, { regions, next: matches[pageSize]?.descriptor.id })
+      const page = firstPage(matches, pageSize, ({ descriptor }) => descriptor)
+      const regions = page.map((region) => this.#regionView(region))
+      this.#state.reply(caller, { regions, next: matches[page.length]?.descriptor.id })
     },
     'explain-region': ({ region: id }, caller) => {
       const region = this.#find(id, caller)

@@ -2,6 +2,7 @@
 
 import { allocateSplitIds } from '../../../core/flaredb/placement/id-allocator.ts'
 import { regionHealth } from '../../../core/flaredb/placement/region-health.ts'
+import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import { MAX_SPLIT_PARTS } from '../../../core/flaredb/region/types.ts'
 import {
   type CallerOf,
@@ -202,7 +203,8 @@ export class Leader {
       reject(caller, 'not-found', `the namespace was dropped (its ID was ${namespace})`)
       return
     }
-    const regions = cluster.regions.from(namespace, from, Math.min(limit, MAX_REGIONS_PER_MESSAGE))
+    const found = cluster.regions.from(namespace, from, Math.min(limit, MAX_REGIONS_PER_MESSAGE))
+    const regions = firstPage(found, limit, ({ descriptor }) => descriptor)
     caller.reply({ regions: regions.map(({ descriptor, leader }) => ({ descriptor, leader })) })
   }
 

@@ -7,6 +7,7 @@
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { VERSION_0_6 } from '../../../base/versions.ts'
+import { MAX_CLOCK_SKEW_MS } from '../../../core/flaredb/eventual/limits.ts'
 import { modeOf } from '../../../core/flaredb/eventual/types.ts'
 import {
   completePhase,
@@ -15,6 +16,7 @@ import {
 } from '../../../core/flaredb/placement/mode-change.ts'
 import type { ModeChangeRecord, NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
 import { MAX_LOCKS_PER_REPLY } from '../../../core/flaredb/region/limits.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   NamespaceId,
   OperatorStep,
@@ -44,6 +46,8 @@ interface Phase {
   /** What delays each remaining region, as the end of a sentence about it. */
   readonly blockers: Map<RegionId, string>
   readonly barrier: Barrier | undefined
+  /** No region takes a step of this phase until this barrier is clear. */
+  readonly precondition: Barrier | undefined
 }
 
 export class ModeChanges {
@@ -69,7 +73,7 @@ export class ModeChanges {
     const progress = `to ${change.to}: ${count} of ${regions.length} regions ${PHASE_RESULTS[change.phase]}`
     const [blocked] = phase?.blockers ?? []
     if (blocked !== undefined) return `${progress}; region ${blocked[0]} ${blocked[1]}`
-    const blocker = count === regions.length ? phase?.barrier?.blocker : undefined
+    const blocker = (count === regions.length ? phase?.barrier : phase?.precondition)?.blocker
     return blocker === undefined ? progress : `${progress}; ${blocker}`
   }
 
@@ -94,12 +98,21 @@ export class ModeChanges {
           ? new StrayPeerBarrier(state, namespace)
           : new LockBarrier(state, namespace)
     }
-    const phase: Phase = { change, completed: new Set(), blockers: new Map(), barrier }
+    const needsClock = change.to === 'eventual' && change.phase !== 'unseal'
+    const precondition = needsClock ? new OracleBarrier(this.#state) : undefined
+    const phase: Phase = {
+      change,
+      completed: new Set(),
+      blockers: new Map(),
+      barrier,
+      precondition,
+    }
     this.#phases.set(namespace, phase)
     return phase
   }
 
   #advancePhase(record: NamespaceRecord, phase: Phase): void {
+    if (phase.precondition?.poll() === false) return
     const { cluster, context } = this.#state
     const { id: namespace, name } = record.namespace
     const regions = cluster.regions.inNamespace(namespace).map(({ descriptor }) => descriptor)
@@ -235,6 +248,36 @@ class StrayPeerBarrier implements Barrier {
         !regions.get(region)?.descriptor.peers.some((member) => member.peer === peer),
     )
     return stray && `has peer ${stray.peer} of region ${stray.region}, which must hand off its rows`
+  }
+}
+
+/**
+ * Before a change to eventual mode: waits while timestamps are ahead of cluster time, as they are after a restore. The converted rows
+ * keep their timestamps, and the replicas' clocks start above them. Replicas that are ahead refuse each other's rows, and order
+ * writes by their counters alone, so a later write could lose. The namespace accepts writes during this wait.
+ */
+class OracleBarrier implements Barrier {
+  readonly #state: LeaderState
+  #isClear = false
+  #isFetching = false
+  blocker: string | undefined
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  poll(): boolean {
+    if (this.#isClear || this.#isFetching) return this.#isClear
+    this.#isFetching = true
+    this.#state.getTimestamp((timestamp) => {
+      this.#isFetching = false
+      if (timestamp === undefined) return
+      const aheadMs = physicalMs(timestamp) - this.#state.context.wallMs
+      this.#isClear = aheadMs <= MAX_CLOCK_SKEW_MS / 4
+      const wait = `it begins in ${Math.ceil(aheadMs / 1000)} s, when the clocks have caught up with the timestamps that a restore has moved ahead`
+      this.blocker = this.#isClear ? undefined : wait
+    })
+    return false
   }
 }
 

@@ -17,6 +17,7 @@ import {
   planRecovery,
   type RecoveryPlan,
 } from '../../../core/flaredb/placement/recovery.ts'
+import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import type { NamespaceId, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { formatKey } from '../../../storage/record.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -171,17 +172,20 @@ export class Recovery {
 
   #describe({ forced, lost }: RecoveryPlan) {
     return {
-      forced: forced.slice(0, MAX_REGIONS_PER_MESSAGE).map(({ survivor, range }) => ({
+      forced: firstPage(forced, MAX_REGIONS_PER_MESSAGE, ({ range }) => range).map(
+        ({ survivor, range }) => ({
+          ...range,
+          namespace: survivor.descriptor.namespace,
+          name: this.#nameOf(survivor.descriptor.namespace),
+          region: survivor.descriptor.id,
+          store: survivor.store,
+          lastIndex: survivor.lastIndex,
+        }),
+      ),
+      lost: firstPage(lost, MAX_REGIONS_PER_MESSAGE, (range) => range).map((range) => ({
         ...range,
-        namespace: survivor.descriptor.namespace,
-        name: this.#nameOf(survivor.descriptor.namespace),
-        region: survivor.descriptor.id,
-        store: survivor.store,
-        lastIndex: survivor.lastIndex,
+        name: this.#nameOf(range.namespace),
       })),
-      lost: lost
-        .slice(0, MAX_REGIONS_PER_MESSAGE)
-        .map((range) => ({ ...range, name: this.#nameOf(range.namespace) })),
       forcedCount: forced.length,
       lostCount: lost.length,
     }

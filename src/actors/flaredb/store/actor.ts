@@ -8,6 +8,7 @@
 
 import { assert, must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
+import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
@@ -127,8 +128,8 @@ class Store {
         .filter(({ descriptor, leaving }) => !leaving && descriptor.id >= from)
         .sort((a, b) => a.descriptor.id - b.descriptor.id)
         .map(({ descriptor, report }) => ({ descriptor, leads: report?.leads === true }))
-      const next = peers[SURVEY_PAGE_PEERS]?.descriptor.id
-      caller.reply({ peers: peers.slice(0, SURVEY_PAGE_PEERS), next })
+      const page = firstPage(peers, SURVEY_PAGE_PEERS, ({ descriptor }) => descriptor)
+      caller.reply({ peers: page, next: peers[page.length]?.descriptor.id })
     },
     'list-regions': ({ shard }, caller) => caller.reply(this.#regionsOn(shard)),
   }

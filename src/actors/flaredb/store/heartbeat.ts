@@ -5,6 +5,7 @@
  */
 
 import type { Quota } from '../../../core/flaredb/region/limits.ts'
+import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import type { RegionId, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, ReplyOf, Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
@@ -54,6 +55,8 @@ export class StoreHeartbeat {
   /** Regions that the driver may wrongly consider to be led here. */
   readonly #steppedDown = new Set<RegionId>()
   #hasNewLeader = false
+  /** The last heartbeat was too full for all reports. */
+  #hasMoreReports = false
   #inFlight = false
   #driverEpoch = 0
   #safePoint = 0n
@@ -122,8 +125,10 @@ export class StoreHeartbeat {
     this.#inFlight = true
     this.#hasNewLeader = false
     const { node, incarnation } = this.#options
-    const reported = [...this.#unreported].slice(0, MAX_REGIONS_PER_MESSAGE)
+    const descriptorOf = (region: RegionId) => this.#inventory.get(region)?.descriptor
+    const reported = firstPage(this.#unreported, MAX_REGIONS_PER_MESSAGE, descriptorOf)
     for (const region of reported) this.#unreported.delete(region)
+    this.#hasMoreReports = this.#unreported.size > 0
     const heartbeat: Heartbeat = {
       kind: 'store-heartbeat',
       incarnation,
@@ -158,7 +163,8 @@ export class StoreHeartbeat {
     this.#driverEpoch = driverEpoch
     if (safePoint > this.#safePoint) this.#advanceSafePoint(safePoint)
     this.#distributeQuotas(quotas)
-    if (this.#unreported.size > MAX_REGIONS_PER_MESSAGE || this.#hasNewLeader) this.#send()
+    const hasBacklog = this.#hasMoreReports || this.#unreported.size > MAX_REGIONS_PER_MESSAGE
+    if (hasBacklog || this.#hasNewLeader) this.#send()
   }
 
   #leaderReport(region: RegionId): Heartbeat['reports'] {

@@ -5,8 +5,8 @@ export const MAX_CLOCK_SKEW_MS = 500
 /** How far ahead of the hybrid logical clock its persisted bound is set. */
 export const BOUND_AHEAD_MS = 250
 
-/** Operations per write request. */
-export const MAX_EVENTUAL_OPS = 4096
+/** Operations per write request. All those of one call may be in one region. */
+export const MAX_EVENTUAL_OPS = 10_240
 
 /** The size of each of the two generations of `RecentTimestamps`. */
 export const RECENT_GENERATION_SIZE = 4096

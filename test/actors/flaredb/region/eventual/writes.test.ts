@@ -180,3 +180,13 @@ test('a replica that runs alone with a wrong date destroys no live key', async (
   await cluster.world.advance(150_000)
   assert.deepEqual(await cluster.disk(n1), ['lasts=v'])
 })
+
+test('one region accepts as many keys as one call may have', async () => {
+  const cluster = await EventualCluster.create({ nodes: 1 })
+  const [n1] = cluster.names as ThreeNodes
+  await cluster.writeAt(
+    n1,
+    Array.from({ length: 10_240 }, (_, i) => [`k${i}`, 'v'] as const),
+  )
+  assert.equal(await cluster.readAt(n1, 'k10239'), 'v')
+})
