@@ -26,6 +26,8 @@ export interface Playing {
   readonly injector: Injector
   goesOn(): boolean
   checkRecovery(workload: Workload): Promise<void>
+  /** Resolves when the checked loads have made their last calls, which include drops and changes of mode. */
+  readonly loadsFinished: Promise<void>
 }
 
 /** What a soak test adds to a run. */
@@ -94,6 +96,7 @@ function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined)
   const checkRecovery = (each: Workload) => stage.awaitRecovery((node) => each.readBack(node))
   let added: Promise<Added> | undefined
   let loads: CheckedLoad[] = []
+  const loadsFinished = Promise.withResolvers<void>()
   const calls = () => loads.reduce((sum, load) => sum + load.calls, history.calls.length)
   return {
     scripted: new ScriptedClients({
@@ -107,7 +110,8 @@ function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined)
     hasWork: (lastStepUs) => hasWork(schedule, clock.nowUs, calls(), lastStepUs),
     async run(goesOn, injector) {
       const isIdle = () => injector.isIdle
-      added = soak?.play({ schedule, cluster, clock, history, injector, goesOn, checkRecovery })
+      const playing = { schedule, cluster, clock, history, injector, goesOn, checkRecovery }
+      added = soak?.play({ ...playing, loadsFinished: loadsFinished.promise })
       loads = checkedLoadsOf(schedule, stage, injector, soak)
       // A checked load remembers every value that it reads, so a soak test gets its bulk of data from the simpler clients.
       const needsRegisters = soak !== undefined || loads.length === 0
@@ -119,6 +123,7 @@ function createClients(schedule: Schedule, stage: Stage, soak: Soak | undefined)
     async finish() {
       await checkRecovery(workload)
       const checks = await Promise.all(loads.map((load) => load.finish()))
+      loadsFinished.resolve()
       const { histories = [], levels } = (await added) ?? {}
       const service = schedule.cluster.flare ? 'flaredb' : 'chainfire'
       const all = [history, ...histories].map((each) => [service, each] as const)

@@ -55,6 +55,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
     assert.equal(await transcript('del a'), '0\ndeleted')
     assert.match(await transcript('del'), /^1\n! flaredb: specify either a key, a range/)
     assert.match(await transcript('del --prefix='), /^1\n! flaredb: --prefix is empty/)
+    assert.match(await transcript('del --all --prefix a'), /^1\n! flaredb: specify either/)
   })
 
   it('watch prints JSON lines when piped', async () => {
@@ -178,7 +179,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
       )
       assert.match(await transcript('export --prefix e'), /"key":"e3"/)
       assert.equal(await transcript('del e1'), '0\ndeleted')
-      assert.equal(await transcript('del --all'), '0\n2 keys deleted')
+      assert.equal(await transcript('del --prefix e'), '0\n2 keys deleted')
       const refused = /^1\n! flaredb: (the )?namespace (default )?is eventual: /
       assert.match(await transcript('cas e1 0 x'), refused)
       assert.match(await transcript('get e1 --at 7'), refused)

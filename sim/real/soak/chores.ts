@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { ActorError } from '../../../src/client/actors/error.ts'
 import type { PlasmaClient } from '../../../src/client/connect.ts'
 import { CallFailed } from '../../../src/client/failure.ts'
+import { describeDefects } from '../../../src/formats/backup/defects.ts'
 import { processTree } from '../../../src/local/usage.ts'
 import { isIncomplete, readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import type { RealCluster } from '../cluster.ts'
@@ -26,7 +27,8 @@ export async function backUp(client: PlasmaClient, directory: string, history: H
       throw error
     })
   rmSync(file)
-  if (isIncomplete(summary)) throw new Error('a part had no quorum')
+  if (isIncomplete(summary))
+    throw new Error(`it is incomplete: ${describeDefects(summary.manifest.defects)}`)
 }
 
 /** Lets a lease expire, and watches for the deletion of its key. */

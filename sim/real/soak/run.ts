@@ -190,6 +190,8 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
     journal.close()
   }
   // In a short run, every attempt of a chore may have met a fault. Without one, it must work.
+  // A drop or a change of mode disturbs a backup too.
+  await playing.loadsFinished
   for (const [kind, chore] of Object.entries(chores))
     if (!injector.faults.has(kind)) await injector.perform(kind, chore)
   workers.close()
