@@ -65,8 +65,8 @@ describe("etcd's users", { timeout: 240_000 }, () => {
     const ended = assert.rejects(collect(watch), /permission denied/)
     await callAuth(admin, 'authEnable', {})
     await ended
-    await root.kv.put('a', '2')
-    assert.equal((await resumed).value?.created, true)
+    const put = await root.kv.put('b', '2')
+    assert.equal((await resumed).value?.events[0]?.kv.modRevision, put.revision)
     await rootWatch.return()
   })
 

@@ -7,7 +7,7 @@ import { it } from 'node:test'
 import { formatFailure, formatSummary } from '../../sim/engine/report.ts'
 import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
 
-const SEEDS = [1, 11]
+const SEEDS = [2, 11]
 
 it('subscribers receive every change in order and catch up after faults', async () => {
   for (const seed of SEEDS) {

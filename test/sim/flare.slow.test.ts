@@ -13,8 +13,8 @@ const SEEDS = IS_FULL_TIER ? 4 : 2
 
 it('a FlareDB run is determined by its seed', async () => {
   const [one, replay, other] = [
-    await runSchedule(scheduleForSeed('flare', 6, OPERATIONS)),
-    await runSchedule(scheduleForSeed('flare', 6, OPERATIONS)),
+    await runSchedule(scheduleForSeed('flare', 7, OPERATIONS)),
+    await runSchedule(scheduleForSeed('flare', 7, OPERATIONS)),
     await runSchedule(scheduleForSeed('flare', 8, OPERATIONS)),
   ]
   assert.equal(one.hash, replay.hash)
