@@ -124,7 +124,10 @@ export class Server {
       etcdAuth: this.etcdAuth,
       gate: gate ?? (this.etcdAuth as EtcdAuth).gate,
       limits: { ...ETCD_LIMITS, slowMs: 0, ...settings.limits },
-      membership: membershipOf(administration, new InviteStore(policy.store)),
+      membership: membershipOf(
+        { ...administration, randomBytes, wallMs: () => clock.wallMs() },
+        new InviteStore(policy.store),
+      ),
       backup: {
         ...{ ...administration, ...telemetry, clock },
         ...{
@@ -202,7 +205,10 @@ function clockOf({ node }: RunningShard, external: ExternalCaller): ServerClock 
 }
 
 function membershipOf(
-  deps: Pick<Membership, 'node' | 'external' | 'roster' | 'timeoutMs' | 'flare' | 'audit'>,
+  deps: Pick<
+    Membership,
+    'node' | 'external' | 'roster' | 'timeoutMs' | 'flare' | 'audit' | 'randomBytes' | 'wallMs'
+  >,
   invites: InviteStore,
 ): Membership {
   return {

@@ -1,5 +1,6 @@
 /** Wires up and opens the client server of one thread. */
 
+import { randomBytes } from 'node:crypto'
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { consolePages } from '../api/admin/console.ts'
 import type { Check } from '../api/admin/health.ts'
@@ -264,6 +265,8 @@ function createMembership(
       return spec.tree.limits.keepMs > 0 || spec.tree.limits.keepRevisions > 0
     },
     clientUrlOf: (name) => (Object.hasOwn(urls, name) ? urls[name] : undefined),
+    randomBytes,
+    wallMs: Date.now,
     ticketContacts: (roster, given) => ticketContacts(spec.inviter, roster, given),
   }
 }

@@ -73,6 +73,8 @@ export const MEMBERSHIP: Membership = {
   audit: undefined,
   autoCompaction: false,
   invites: new InviteStore(new RecordStore(UNREACHABLE_CALLER, SINGLE_NODE)),
+  randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
+  wallMs: Date.now,
   ticketContacts: () => ({ keys: [], addresses: ['127.0.0.1:24791'], warnings: [] }),
 }
 

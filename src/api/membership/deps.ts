@@ -2,6 +2,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import type { RandomBytes } from '../../base/ports.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
@@ -25,6 +26,10 @@ export interface MembershipDeps {
   /** Whether this node compacts Chainfire's history when it leads. */
   readonly autoCompaction: boolean
   readonly invites: InviteStore
+  /** For the secrets of tickets. The simulator replaces it and `wallMs`, so that a seed determines its run. */
+  readonly randomBytes: RandomBytes
+  /** The date, in Unix milliseconds. */
+  wallMs(): number
   /** `given` are further addresses from the caller. Returns a message if one is invalid. */
   ticketContacts(roster: Roster, given: readonly string[]): TicketContacts | string
 }

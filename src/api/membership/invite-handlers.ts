@@ -1,6 +1,5 @@
 /** The methods of the membership service that create, list and revoke invites. */
 
-import { randomBytes } from 'node:crypto'
 import { failure, type Outcome, type Problem, success } from '../../core/iam/outcome.ts'
 import {
   addInvite,
@@ -47,7 +46,9 @@ export function inviteHandlers(deps: MembershipDeps) {
         return invites.ok ? invites : { ok: false, problem: errorOf(invites.problem) }
       })
       if (!listed.ok) return statusOf(listed.problem)
-      return { invites: withRemovals(listed.value, roster, Date.now()).map(wireInvite) }
+      const nowMs = deps.wallMs()
+      const invites = withRemovals(listed.value, roster, nowMs)
+      return { invites: invites.map((invite) => wireInvite(invite, nowMs)) }
     },
 
     async revokeInvite(
@@ -60,7 +61,9 @@ export function inviteHandlers(deps: MembershipDeps) {
       const revoked = await deps.invites.change(roster.clusterId, audit, (invites) =>
         planRevoke(invites, id, roster),
       )
-      return revoked.ok ? { invite: wireInvite(revoked.value) } : statusOf(errorOf(revoked.problem))
+      return revoked.ok
+        ? { invite: wireInvite(revoked.value, deps.wallMs()) }
+        : statusOf(errorOf(revoked.problem))
     },
   }
 }
@@ -87,7 +90,7 @@ async function create(
   if (typeof contacts === 'string') return statusOf({ code: 'invalid', message: contacts })
   const { keys, addresses, dht, warnings } = contacts
   const named = keys.map((key) => Buffer.from(key).toString('hex'))
-  const secret = randomBytes(SECRET_BYTES)
+  const secret = deps.randomBytes(SECRET_BYTES)
   const audit = auditInfoOf('cluster:invite:create', '', call)
   const expiresMs = audit.atMs + 1000 * seconds
   const invite: Invite = {
@@ -109,7 +112,7 @@ async function create(
   if (!stored.ok) return statusOf(errorOf(stored.problem))
   const clusterId = Buffer.from(roster.clusterId, 'hex')
   const ticket = formatTicket({ clusterId, secret, expiresMs, keys, addresses, dht })
-  return { ticket, invite: wireInvite(invite), addresses, warnings }
+  return { ticket, invite: wireInvite(invite, deps.wallMs()), addresses, warnings }
 }
 
 const TOO_MANY = failure(
@@ -164,13 +167,13 @@ function errorOf({ reason, text }: Problem): MembershipError {
   return { code: reason === 'undetermined' ? 'timeout' : 'no-leader', message: text }
 }
 
-function wireInvite(invite: Invite): wire.Invite {
+function wireInvite(invite: Invite, nowMs: number): wire.Invite {
   const { role, member = '', createdBy, createdMs, expiresMs, claim } = invite
   return {
     id: inviteId(invite),
     role,
     member,
-    state: stateOf(invite, Date.now()),
+    state: stateOf(invite, nowMs),
     createdBy,
     createdMs: BigInt(createdMs),
     expiresMs: BigInt(expiresMs),
