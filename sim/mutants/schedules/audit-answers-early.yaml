@@ -1,6 +1,6 @@
 schedule: 1
 name: audit-answers-early
-seed: 4
+seed: 6
 cluster: { nodes: 1, iam: true }
 workload: { clients: 4, operations: 400, think-time: 30ms }
 timeline:

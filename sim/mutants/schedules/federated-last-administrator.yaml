@@ -1,6 +1,6 @@
 schedule: 1
 name: federated-last-administrator
-seed: 4
+seed: 7
 cluster: { messages: encode, iam: true }
 workload: { clients: 7, watchers: 0, operations: 700, think-time: 240ms, in-flight: 4 }
 timeline:

@@ -1,6 +1,6 @@
 schedule: 1
 name: read-before-apply
-seed: 3
+seed: 5
 cluster: { compact-entries: 60, keep-entries: 30 }
 workload: { clients: 12, watchers: 0, keys: 24, operations: 351, duration: 7s, think-time: 200ms, value-size: 200B }
 timeline:
