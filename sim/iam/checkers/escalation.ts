@@ -252,6 +252,17 @@ export class AuthorModel {
     return level < levelOf(scopeOf(id)) ? ['system', 'org'][level] : undefined
   }
 
+  /** Whether the condition of a deny tests the principal, and holds for none of some requests of the author. */
+  #isExemptFrom({ condition }: Binding): boolean {
+    if (condition === undefined || !JSON.stringify(condition).includes('principal.')) return false
+    const { principal } = this.#author
+    const denied = [{ actions: ['*'], resources: ['*'], condition }]
+    const context = { nowMs: this.#nowMs }
+    return !sampleRequests([principal.id]).some((request) =>
+      permits(denied, { ...request, context, principal }, true),
+    )
+  }
+
   #satisfies(grant: Grant): boolean {
     return this.#holds(grant) || (grant.alternative !== undefined && this.#holds(grant.alternative))
   }
@@ -274,7 +285,9 @@ export class AuthorModel {
     ).filter(({ condition }) => !condition)
     // No administrator can lift a deny binding of the system that applies to it.
     const denied = roles(
-      this.#bindings.filter((each) => each.effect === 'deny' && levelOf(each.scope) === 0),
+      this.#bindings.filter(
+        (each) => each.effect === 'deny' && levelOf(each.scope) === 0 && !this.#isExemptFrom(each),
+      ),
     )
     const { ceiling = held } = this.#author
     return permissions.every(({ actions, resources }) =>

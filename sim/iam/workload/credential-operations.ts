@@ -142,6 +142,28 @@ async function delegate(context: Context): Promise<void> {
   }
 }
 
+/** Lets a new account act for root, disables it, and uses the delegated token. Random changes seldom meet the actor of such a token. */
+async function disableActor(context: Context): Promise<void> {
+  const { wallet, connect, nowMs } = context
+  const id = `actor${context.unique()}`
+  const record = { id, title: '', disabled: false, deleted: false }
+  const principal = { kind: 'user', id } as const
+  const binding = { id, principal, role: 'SystemAdmin', scope: {}, effect: 'allow' } as const
+  await change(context, wallet.root, [
+    { type: 'create', record: { of: 'user', record } },
+    { type: 'create', record: { of: 'binding', record: { ...binding, expiresAt: nowMs + 5000 } } },
+  ])
+  const actor = await createKey(context, wallet.root, nameOf(principal))
+  const proof = { $case: 'secret', value: wallet.root.text } as const
+  const { accessToken: text } = await connect(NO_SECRET).tokens.issue({ proof, scope: '' })
+  const delegated = await context.delegate(actor, { text, principal: wallet.root.principal })
+  const disabled = { of: 'user', record: { ...record, disabled: true } } as const
+  await change(context, wallet.root, [{ type: 'update', record: disabled, revision: 0 }])
+  if (delegated === undefined) return
+  wallet.add(delegated)
+  await connect(delegated).tokens.whoAmI()
+}
+
 async function assert(context: Context): Promise<unknown> {
   const { random, wallet, history } = context
   if (wallet.keyFiles.length === 0) return createCredential(context)
@@ -267,6 +289,7 @@ export const CREDENTIAL_OPERATIONS: Operations = {
   listCredentials: [1, (context) => context.connect().tokens.credentials(anyPrincipal(context))],
   exchange: [4, exchange],
   delegate: [1, delegate],
+  disableActor: [0.2, disableActor],
   assert: [1, assert],
   logIn: [1, logIn],
   refresh: [4, refresh],
