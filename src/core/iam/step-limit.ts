@@ -3,7 +3,7 @@
  *
  * Tenants write the policy, and a node evaluates it without interruption, on a thread that all tenants share. The work is a product,
  * such as bindings times permissions times patterns, so no limit on the size of a record would bound it. The code that compares patterns
- * therefore counts its *steps* with `charge`, and whoever starts an evaluation wraps it in `withinSteps`. A step is about one
+ * therefore counts its *steps* with `charge`, and the code that starts an evaluation wraps it in `withinSteps`. A step is about one
  * comparison of short strings. Steps are counted instead of time, so that all nodes and the simulator reach the same decision.
  *
  * The counters can be global, because an evaluation is synchronous.

@@ -74,7 +74,7 @@ export interface Requirement {
 export const effectiveExpiry = ({ expiresAt, breakGlass }: Binding): number =>
   breakGlass || expiresAt === undefined ? Number.POSITIVE_INFINITY : expiresAt
 
-/** When a restriction ends. Whoever removes it must hold the permission to do so until then. */
+/** When a restriction ends. A caller that removes it must hold the permission to do so until then. */
 export const endOf = (restriction: Restriction): number =>
   'kind' in restriction ? Number.POSITIVE_INFINITY : effectiveExpiry(restriction)
 

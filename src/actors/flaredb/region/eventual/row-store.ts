@@ -337,7 +337,7 @@ export class RowStore {
     this.#put(incoming, oldBytes, ops)
   }
 
-  /** `oldBytes` is the size of the row that this one replaces. If it is unknown, the row counts as new, so the size is never too low. */
+  /** `oldBytes` is the size of the row that this one replaces. If it is unknown, the row counts as new, because too high a size is the safer error. */
   #put({ stored, row, name }: DecodedRow, oldBytes: number | undefined, ops: StoreOp[]): void {
     const frees = row.kind === 'tombstone' ? this.#estimateFreed(oldBytes) : 0
     if (row.kind === 'put') this.#freeableBytes += diskBytesOf(stored)
