@@ -8,7 +8,10 @@ import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import type { Timestamp } from '../../src/core/flaredb/region/types.ts'
 import type { Simulation } from '../engine/simulation.ts'
+import type { SimNode } from '../engine/world/node.ts'
+import { endpointOf } from '../serving/server.ts'
 import {
+  ask,
   createNamespace,
   dropNamespace,
   listRegions,
@@ -16,12 +19,13 @@ import {
   persist,
   requestMode,
 } from './workload/administration.ts'
-import type { Caller } from './workload/caller.ts'
+import { Caller } from './workload/caller.ts'
 import { bytesOf } from './workload/keys.ts'
 import { takeTimestamps } from './workload/reads.ts'
 
 const CHANGING = 'changing'
 const BYSTANDER = 'bystander'
+const DROPPED = 'dropped'
 const ABANDONED_TRANSACTIONS = 30
 const SHORT_TTL_MS = 3000
 const LONG_TTL_MS = 600_000
@@ -44,6 +48,7 @@ export async function checkFirstChange(
       peers.filter(({ learner }) => !learner)
     return regions.length > 0 && regions.every((region) => votersOf(region).length >= 3)
   })
+  await createNamespace(caller, DROPPED, 'eventual')
   // The placement driver has not missed the node yet, and gives it replicas of the new namespaces.
   const restart = injector.holdDown(caller.random.pick(world.nodes))
   for (const namespace of [CHANGING, BYSTANDER]) await createNamespace(caller, namespace, 'strong')
@@ -58,10 +63,35 @@ export async function checkFirstChange(
     return found !== 'absent' && (found.doing === '' || host.nowUs > deadlineUs) && found
   })
 
+  const problems = await checkBlockedDrop(sim, caller, onDrop)
+
   // The node must catch up with a change that happened before it had created its replica.
   restart()
   await dropNamespace(caller, BYSTANDER, onDrop)
-  return doing === '' ? [] : [`the first change of a namespace's mode has not finished: ${doing}`]
+  if (doing !== '')
+    problems.push(`the first change of a namespace's mode has not finished: ${doing}`)
+  return problems
+}
+
+/** The name of a dropped eventual namespace stays taken while the node is down. No node may blame a missing leader for that. */
+async function checkBlockedDrop(
+  { world }: Simulation,
+  caller: Caller,
+  onDrop: (id: number) => void,
+): Promise<string[]> {
+  const found = await lookUp(caller, DROPPED)
+  if (found !== 'absent') onDrop(found.id)
+  await ask(caller, 'drop', () => caller.db.admin.dropNamespace(DROPPED))
+  const createThrough = async ({ name }: SimNode): Promise<string[]> => {
+    const client = new Caller(caller.shared, `creator-${name}`, {
+      isPatient: true,
+      endpoints: [endpointOf(name)],
+    })
+    const text = await client.db.admin.createNamespace(DROPPED).then(() => '', String)
+    client.close()
+    return text.includes('has no leader') ? [`${name} has misled its client: ${text}`] : []
+  }
+  return (await Promise.all(world.nodes.filter(({ up }) => up).map(createThrough))).flat()
 }
 
 /** Leaves a lock behind, as a server does that crashes in the middle of a commit. */

@@ -50,6 +50,7 @@ const ONE_IN: Readonly<Record<FlareBackground, number>> = {
   feeds: 3,
   quotas: 5,
   backups: 5,
+  limits: 16,
   'second-namespace': 4,
   eventual: 8,
   modes: 8,

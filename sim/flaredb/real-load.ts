@@ -83,7 +83,7 @@ export class FlareLoad implements CheckedLoad {
     const conditions = {
       keepVersionsMs: this.#options.keepVersionsMs ?? FLARE_OPTIONS.placement.keepVersionsMs,
       // On a busy machine, any request may time out.
-      isUndisturbed: false,
+      disturbedFromUs: 0,
       clockErrorMs: EXACT_CLOCK_ERROR_MS,
       keepsEventualWrites: this.#options.keepsEventualWrites,
     }

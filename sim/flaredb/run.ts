@@ -26,6 +26,7 @@ import { recoverByForce, restoreFrom } from './disasters.ts'
 import { faultyCaller } from './faulty-caller.ts'
 import { checkFirstChange } from './first-change.ts'
 import { flareHistories } from './histories.ts'
+import { checkInterruptedMerge } from './interrupted-merge.ts'
 import { Operator } from './operator.ts'
 import { isOfClient, servedCalls } from './served-calls.ts'
 import { shippedAdmin } from './shipped-admin.ts'
@@ -56,13 +57,15 @@ export class FlareSuite implements Suite {
   readonly #reservations: Reservations | undefined
   readonly #backups: BackupWorkload | undefined
   #isStopped = false
+  /** Some checks on the healed cluster crash nodes, even in a run without faults. */
+  #firstCrashUs = Infinity
 
   constructor(sim: Simulation) {
     const { world, schedule } = sim
     const spec = schedule.workload
     this.#sim = sim
     this.#world = world
-    this.boundsWork = spec.keyShape !== 'long'
+    this.boundsWork = spec.keyShape !== 'long' && !this.#has('limits')
     this.#aborts = new AbortChecker(() => world.scheduler.nowUs)
     const faults = {
       random: world.randomness.stream('router-faults', ''),
@@ -96,7 +99,9 @@ export class FlareSuite implements Suite {
   }
 
   /** The servers hear of exits by themselves, and break their connections. */
-  onExit(): void {}
+  onExit(): void {
+    this.#firstCrashUs = Math.min(this.#firstCrashUs, this.#world.scheduler.nowUs)
+  }
 
   nodesWithCalls(): string[] {
     const recent = this.#workload.history.calls.slice(-100)
@@ -172,6 +177,10 @@ export class FlareSuite implements Suite {
     )
     if (cluster.flare?.locations) yield* new PlacementPhases(this.#world, cluster.flare).phases()
     if (this.#has('modes') && this.#canLoseNode()) yield this.#firstChange()
+    if (this.#has('regions') && this.#canLoseNode())
+      yield this.#task('a merge has not ended after the loss of a follower', () =>
+        checkInterruptedMerge(this.#sim, this.#workload.administrator),
+      )
     // The replicas must catch up with the last calls too.
     yield this.#settled()
   }
@@ -185,7 +194,7 @@ export class FlareSuite implements Suite {
       keepVersionsMs: this.#sim.schedule.cluster.flare?.keepVersionsMs ?? 0,
       clockErrorMs: clockErrorMs(this.#sim.schedule),
       hasRestore: this.#has('restore'),
-      isUndisturbed: isUndisturbed(this.#sim.schedule),
+      disturbedFromUs: isUndisturbed(this.#sim.schedule) ? this.#firstCrashUs : 0,
       // The disks show which eventual writes have won.
       keepsEventualWrites: false,
     }

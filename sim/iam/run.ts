@@ -11,12 +11,19 @@ import { EPOCH_MS } from '../engine/world/clock.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { SimulatedHost } from '../serving/host.ts'
-import { endpointOf, type ServerSettings } from '../serving/server.ts'
+import { DEFAULT_ACCESS, endpointOf, type ServerSettings } from '../serving/server.ts'
+import { MAX_KEYS, runAbuse } from './abuses.ts'
 import { checkIamHistory } from './checkers/check.ts'
 import type { Bounds } from './checkers/policy-history.ts'
 import { nameOf } from './checkers/policy-model.ts'
 import { countUnknown, unaryCallsOf } from './served-calls.ts'
-import { checkStoredAudit, unsettledChains } from './stored-audit.ts'
+import {
+  checkCutIsEvident,
+  checkStoredAudit,
+  unpublishedChains,
+  unsettledChains,
+} from './stored-audit.ts'
+import { copyChainEnd } from './tampering.ts'
 import { simulatedTokenExchange } from './token-exchange.ts'
 import { installDeterministicCrypto } from './web-crypto.ts'
 import { commitsOf } from './witness.ts'
@@ -31,6 +38,10 @@ const RECOVERY_US = 90 * SECOND
 const BOOTSTRAP_POLL_US = 300_000
 const ADDRESSES = ['127.0.0.1', '10.1.2.3', '192.168.0.1', 'fd00::1']
 const OPERATOR = 'operator'
+/** One seed in so many ends with an attack. */
+const ATTACK_ONE_IN = 3
+/** In this time, a node writes what it has buffered, or starts again. */
+const SETTLE_US = 3 * SECOND
 
 export class IamSuite implements Suite {
   readonly workloadDeadlineUs = 90 * SECOND
@@ -41,6 +52,9 @@ export class IamSuite implements Suite {
   readonly #bounds: Bounds
   readonly #lastExitsUs = new Map<string, number>()
   #isRecovered = false
+  /** The verdict on the history, if that had to be reached before an attack changed the cluster. */
+  #violations: Violation[] | undefined
+  #nodeWithCutChain: SimNode | undefined
 
   constructor(sim: Simulation) {
     const { cluster, workload } = sim.schedule
@@ -97,9 +111,42 @@ export class IamSuite implements Suite {
     )
     yield this.#until(() => unsettledChains(world))
     this.#isRecovered = true
+    const random = world.randomness.stream('attack', '')
+    if (random.below(ATTACK_ONE_IN) === 0) yield* this.#attack(random)
+  }
+
+  /** Lets a tenant abuse the limits, while an intruder takes the records of that abuse out of the node's audit log. */
+  *#attack(random: RandomStream): Iterable<Phase> {
+    const { world, injector } = this.#sim
+    const settle = () => this.#host.sleep(OPERATOR, SETTLE_US)
+    yield this.#after('the nodes have not settled', settle)
+    this.#violations = this.#checkWorkload()
+    const node = random.pick(world.members)
+    const cutChain = copyChainEnd(node)
+    let problems: string[] = []
+    yield this.#after('an abuse has not ended', async () => {
+      problems = await runAbuse(this.#host, endpointOf(node.name), this.#workload.rootKey)
+      await settle()
+    })
+    yield this.#until(() => unpublishedChains(world))
+    this.#violations.push(...problems.map((message) => ({ invariant: 'abuse', message })))
+    yield this.#after('the node has not started again', async () => {
+      const restart = injector.holdDown(node)
+      if (cutChain()) this.#nodeWithCutChain = node
+      restart()
+      await settle()
+    })
+    yield this.#until(() => unpublishedChains(world))
   }
 
   checkHistory(): Violation[] {
+    const node = this.#nodeWithCutChain
+    const violations = this.#violations ?? this.#checkWorkload()
+    if (node === undefined) return violations
+    return [...violations, ...checkCutIsEvident(node, this.#sim.world.systemObserver.timeline())]
+  }
+
+  #checkWorkload(): Violation[] {
     const { world } = this.#sim
     // After an aborted run, the disks may lack changes that the history contains.
     if (world.hasViolation || !this.finished) return []
@@ -199,6 +246,7 @@ const generateSettings = (random: RandomStream, maxStalenessMs: number): ServerS
   fetch: (url) => Promise.resolve(issuerDocument(url)),
   access: {
     maxStalenessMs,
+    tokens: { ...DEFAULT_ACCESS.tokens, maxCredentials: MAX_KEYS },
     callsPerSecond: random.pick([0, 0, 0, 0, 10]),
     audit: {
       allowsEvery: random.pick([0, 1, 5, 20]),

@@ -45,9 +45,9 @@ import type { AuditLog, IamHistory } from './workload/history.ts'
 const MAX_CHAIN_BYTES = auditOptions('').keepBytes / 16
 const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
-/** Returns what must still happen: each member must publish a checkpoint of its whole chain, and the `admin` chain must shrink to its limit. */
-export function unsettledChains({ members, systemObserver }: World): string[] {
-  const unpublished = members.flatMap(({ name, shards }) => {
+/** Describes each member that has yet to publish a checkpoint of its whole chain. */
+export function unpublishedChains({ members }: World): string[] {
+  return members.flatMap(({ name, shards }) => {
     const actor = shards
       .map((shard) => shard?.inspectActor(auditActor, name))
       .find((each) => each !== undefined)
@@ -55,8 +55,13 @@ export function unsettledChains({ members, systemObserver }: World): string[] {
     if (last !== undefined && last === published) return []
     return [`the audit chain of ${name} ends at ${last}, but is published only up to ${published}`]
   })
+}
+
+/** Returns what must still happen: each member must publish its chain, and the `admin` chain must shrink to its limit. */
+export function unsettledChains(world: World): string[] {
+  const unpublished = unpublishedChains(world)
   if (unpublished.length > 0) return unpublished
-  const bytes = sizeOf(keptLinks(systemObserver.timeline()))
+  const bytes = sizeOf(keptLinks(world.systemObserver.timeline()))
   return bytes > MAX_CHAIN_BYTES ? [`the administrative chain still has ${bytes} bytes`] : []
 }
 
@@ -107,6 +112,14 @@ function unread(log: AuditLog | undefined, stored: readonly number[]): string[] 
   return stored
     .filter((number) => number < (read.at(-1) ?? 0) && !read.includes(number))
     .map((number) => `record ${number} of ${log?.node} is stored, but was not listed`)
+}
+
+/** The chain of `node` must not verify, even if only those checkpoints count that the system group still has. */
+export function checkCutIsEvident(node: SimNode, timeline: Timeline): Violation[] {
+  const kept = timeline.range(NODE_CHAINS.from, NODE_CHAINS.to, timeline.last)
+  const checkpoints = kept.map(({ value }) => checkpointCodec.decode(value))
+  const message = `the audit chain of ${node.name} verifies, although its end was removed`
+  return nodeChainFaults(node, checkpoints).length > 0 ? [] : [{ invariant: 'audit', message }]
 }
 
 function nodeChainFaults(node: SimNode, published: readonly Checkpoint[]): string[] {

@@ -186,4 +186,18 @@ export const MODE = [
       "return sealed && access === 'write' && requested === 'strong' ? { reason: 'mode-changes' } : undefined",
     ),
   ),
+  mutant(
+    'eventual-batch-limit-too-low',
+    'an eventual namespace accepts a batch of the documented size',
+    edit('core/flaredb/eventual/limits.ts', 'MAX_EVENTUAL_OPS = 10_240', 'MAX_EVENTUAL_OPS = 4096'),
+  ),
+  mutant(
+    'blocked-drop-blames-leader',
+    'every node tells why a drop waits, and does not claim that there is no leader',
+    edit(
+      'actors/flaredb/placement-driver/actor.ts',
+      "'no-leader', lastText)",
+      "'no-leader', NO_LEADER)",
+    ),
+  ),
 ]

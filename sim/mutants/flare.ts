@@ -514,4 +514,9 @@ export const FLARE = [
       'if (mergeUnregistered) return',
     ),
   ),
+  mutant(
+    'region-pages-unbounded',
+    'a list of regions fits in a message, however long their boundaries are',
+    edit('core/flaredb/region/pages.ts', ' || bytes > MAX_KEY_BYTES_PER_PAGE', ''),
+  ),
 ]

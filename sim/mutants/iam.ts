@@ -252,4 +252,34 @@ export const IAM = [
     'a delegated token cannot create a key for its subject',
     edit('core/iam/policy/credentials.ts', 'if (presented.isDelegated)', 'if (false)'),
   ),
+  mutant(
+    'restart-forgets-cut-audit',
+    'a restarted node keeps the checkpoint which proves that its audit log was cut',
+    edit('actors/iam/audit/checkpointer.ts', '!this.#deps.chain.contradicts(checkpoint)', 'true'),
+  ),
+  mutant(
+    'steps-unlimited',
+    "a tenant's policy cannot make a decision or a change take long",
+    edit('core/iam/step-limit.ts', '  stepsLeft -= steps\n', ''),
+  ),
+  mutant(
+    'costly-rule-locks-out',
+    "the system's administrator can delete a rule that is too costly to evaluate",
+    edit('core/iam/decide.ts', '      mustDecide(snapshot, request)\n', '      false\n'),
+  ),
+  mutant(
+    'deny-cannot-be-lifted',
+    'the last administrator can delete every deny that it may impose on itself',
+    edit('core/iam/policy/lockout.ts', 'touches(ESSENTIAL_UNDER_DENY,', 'touches(ESSENTIAL,'),
+  ),
+  mutant(
+    'revoked-keys-fill-account',
+    'an account that a thief has filled with keys gets a new one after a revocation',
+    edit('api/iam/tokens/credentials.ts', '|| !this.#isRevoked(old))', '|| true)'),
+  ),
+  mutant(
+    'huge-subject-accepted',
+    'a record cannot name a federated subject that no issuer may send',
+    edit('core/iam/unmatchable.ts', '- 1 > MAX_SUBJECT_LENGTH ||', '< 0 ||'),
+  ),
 ]

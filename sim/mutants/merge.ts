@@ -133,4 +133,13 @@ export const FEED = [
     "a stream's resolved timestamp is the minimum over its regions",
     edit('api/flaredb/router/change-feed.ts', 'progress.since < lowest', 'progress.since > lowest'),
   ),
+  mutant(
+    'merge-waits-long-for-follower',
+    'the loss of a follower during a merge stops the source for only a few seconds',
+    edit(
+      'actors/flaredb/placement-driver/merges.ts',
+      'SEAL_TIMEOUT_MS = 2000',
+      'SEAL_TIMEOUT_MS = 10_000',
+    ),
+  ),
 ]

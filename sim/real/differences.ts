@@ -19,6 +19,7 @@ const REAL_BACKGROUNDS: readonly FlareBackground[] = [
   'regions',
   'feeds',
   'quotas',
+  'limits',
   'second-namespace',
   'eventual',
   'modes',

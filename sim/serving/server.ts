@@ -39,7 +39,7 @@ export interface ServerSettings {
   flareCaller?(external: ExternalCaller, crash: () => void): ExternalCaller
 }
 
-const DEFAULT_ACCESS: Required<NonNullable<ServerSettings['access']>> = {
+export const DEFAULT_ACCESS: Required<NonNullable<ServerSettings['access']>> = {
   maxStalenessMs: 5000,
   callsPerSecond: 0,
   tokens: { issuer: 'urn:plasma:sim', trustDomain: undefined, secrets: ['the secret of a run'] },

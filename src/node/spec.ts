@@ -38,6 +38,8 @@ export interface NodeTokens {
   readonly trustDomain: string | undefined
   /** The cluster secrets, current one first. They encrypt the signing keys. */
   readonly secrets: readonly string[]
+  /** How many credentials a principal can have. Only the simulator lowers the default. */
+  readonly maxCredentials?: number
 }
 
 /** A listener whose host is resolved, and whose port is not 0. */

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { Child, runProgram } from '../support/child.ts'
@@ -72,11 +72,25 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
     const file = join(cluster.directory, 'ada.json')
     await run('key', 'create', 'user/ada', '--pair', file, '--token', apiKey)
     assert.equal(statSync(file).mode & 0o777, 0o600)
-    assert.equal(await run('login', '--key-file', file), 'logged in')
+    assert.equal(await run('login', '--key-file', relative('.', file)), 'logged in')
+    const logins = readFileSync(join(cluster.directory, 'plasma', 'logins.json'), 'utf8')
+    assert.ok(logins.includes(`"${file}"`), 'a renewal in another directory finds the same file')
     assert.match(await run('whoami'), /^user\/ada by token/)
     assert.equal((await run('key', 'ls', 'user/ada', '--json')).match(/key-pair/g)?.length, 1)
     await run('logout')
     assert.equal((await plasma('whoami')).code, 1)
+  })
+
+  it('a public key for which anybody can sign is refused', async () => {
+    const key = { principal: 'user/ada', label: '', scope: '', expiresMs: 0n }
+    const orderEight = 'c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a'
+    for (const hex of ['00'.repeat(32), '01'.padEnd(64, '0'), orderEight]) {
+      const publicKey = Buffer.from(hex, 'hex')
+      await assert.rejects(
+        clientOf(apiKey).tokens.createCredential({ ...key, publicKey }),
+        /weak key/,
+      )
+    }
   })
 
   it('an expiring key, or a token issued for it, cannot create a permanent key for its principal', async () => {

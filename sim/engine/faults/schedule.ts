@@ -277,7 +277,7 @@ export type FlareOperation = (typeof FLARE_OPERATION_NAMES)[number]
 
 /** docs/reference/simulator.md describes each kind of background work. */
 export const FLARE_BACKGROUNDS = [
-  ...(['regions', 'stale-requests', 'feeds', 'quotas', 'backups'] as const),
+  ...(['regions', 'stale-requests', 'feeds', 'quotas', 'backups', 'limits'] as const),
   ...(['second-namespace', 'eventual', 'modes', 'drops', 'restore', 'forced-recovery'] as const),
 ] as const
 export type FlareBackground = (typeof FLARE_BACKGROUNDS)[number]

@@ -513,8 +513,7 @@ export class SimNode {
       },
       post: (from, to, envelopes, sentUs) => this.#post(number, from, to, envelopes, sentUs),
       transmit: (from, to, shard, lane, envelopes) => {
-        const frames = encodeFrames(shard, lane, envelopes)
-        for (const frame of frames) {
+        for (const frame of this.#encode(shard, lane, envelopes)) {
           if (running()?.links.send(to, lane, frame) !== false) continue
           const { tuples } = decodeFrame(frame, shard)
           scheduler.after(10, { node: this.name, kind: 'unsent' }, () =>
@@ -526,6 +525,16 @@ export class SimNode {
       report: (event) => events.actor(event),
       mark: (name) => events.mark(name),
       fatal: (reason) => this.#exit(reason),
+    }
+  }
+
+  /** A real node would only log a message that is too long for a frame, and drop it. */
+  #encode(shard: number, lane: LinkLane, envelopes: readonly unknown[]): Bytes[] {
+    try {
+      return encodeFrames(shard, lane, envelopes)
+    } catch (error) {
+      this.setup.events.onViolation('frame', `${this.name} cannot send: ${String(error)}`)
+      return []
     }
   }
 

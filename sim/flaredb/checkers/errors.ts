@@ -72,7 +72,8 @@ function isAllowed(
   const mayBeForgotten =
     wasChanged('drop') ||
     (call.method === 'Txn.Commit' && (wasChanged('set-mode') || isTooOld(context, call, earlier)))
-  if (reason === 'undetermined' && context.isUndisturbed && !mayBeForgotten)
+  const isUndisturbed = (call.returnUs ?? Infinity) < context.disturbedFromUs
+  if (reason === 'undetermined' && isUndisturbed && !mayBeForgotten)
     return mayBeInterrupted(context, call)
   if (reason === 'locked' && ['put', 'batch', 'get'].includes(call.method))
     return mayBeInterrupted(context, call, LAST_LOCK_WAIT_US)

@@ -13,8 +13,8 @@ export interface Conditions {
   readonly clockErrorMs: number | undefined
   /** Whether the run includes a restore, which moves timestamps ahead of cluster time. */
   readonly hasRestore?: boolean
-  /** Whether nothing fails in the run, although regions and leaders may move. See `undisturbed.ts`. */
-  readonly isUndisturbed: boolean
+  /** Nothing fails in the run before this time, although regions and leaders may move. See `undisturbed.ts`. */
+  readonly disturbedFromUs: number
   /** Whether the faults of the run leave an acknowledged eventual write in place until a later write replaces it. */
   readonly keepsEventualWrites: boolean
 }

@@ -28,6 +28,7 @@ import {
 import { type FlareHistory, failuresOf, type Mode } from './history.ts'
 import { FILLER_BYTES, keySpace } from './keys.ts'
 import { makeLargeRequests } from './large-requests.ts'
+import { reachLimits } from './limits.ts'
 import { chooseMix, runOperation, type Surroundings } from './operations.ts'
 import { getKeys, takeTimestamps } from './reads.ts'
 import { subscribe } from './watches.ts'
@@ -64,6 +65,7 @@ const NEEDS_OTHER_NAMESPACE: readonly FlareBackground[] = [
   'eventual',
   'modes',
   'drops',
+  'limits',
 ]
 
 export class FlareWorkload {
@@ -228,6 +230,8 @@ export class FlareWorkload {
     this.#finalTimestamp = await readEverything(caller)
     await persist(caller, async () => this.#tasks.size === 0)
     const { other } = namespaces
+    if (other !== undefined && this.#background.includes('limits'))
+      problems.push(...(await reachLimits(caller, other, this.#options.onDrop)))
     if (other === undefined || !this.#background.includes('quotas')) return problems
     await dropNamespace(caller, other, this.#options.onDrop)
     await createNamespace(caller, other, 'eventual')

@@ -59,6 +59,11 @@ export class IamWorkload {
     this.#options = options
   }
 
+  /** The API key of the first administrator. The workload may have revoked it. */
+  get rootKey(): string {
+    return this.#shared.wallet.root.text
+  }
+
   /** Sets the cluster up, and resolves when all random calls have ended. */
   async run(bootstrapCredential: string): Promise<void> {
     this.history.bootstrapCredential = bootstrapCredential

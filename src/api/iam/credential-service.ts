@@ -20,7 +20,7 @@ import type { CredentialRecord, IssuerRecord } from '../../core/iam/token/record
 import { parseNewScope } from '../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import { InvalidField, timeOf } from '../../formats/iam/fields.ts'
-import { keyIdOf } from '../../formats/iam/keys.ts'
+import { hasSmallOrder, keyIdOf } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import {
@@ -73,6 +73,8 @@ async function parsePublicKey(
   if (bytes.length !== KEY_BYTES) {
     throw new InvalidField('public_key', `must be the ${KEY_BYTES} bytes of an Ed25519 key`)
   }
+  if (hasSmallOrder(bytes))
+    throw new InvalidField('public_key', 'is a weak key, for which anybody can forge a signature')
   return { kid: await keyIdOf(bytes), bytes: new Uint8Array(bytes) }
 }
 

@@ -112,7 +112,7 @@ function printVerification(result: DiskAuditResult, out: Output): void {
   const range = records === 0 ? 'no records' : `records ${first} to ${last}`
   out.print(`${colors.bold(node)} ${chain}: ${range}, ${status}`)
   for (const { seq, to, says } of findings) {
-    const recordRange = to === seq ? `record ${seq}` : `records ${seq} to ${to}`
+    const recordRange = to === seq ? `record ${seq}` : `the range of records ${seq} to ${to}`
     out.print(`  ${colors.red(recordRange)} ${says}`)
   }
   if (found > findings.length) out.print(`  and ${found - findings.length} more`)

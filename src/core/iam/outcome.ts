@@ -1,6 +1,7 @@
 /** The result type of IAM operations, which return expected failures instead of throwing them. */
 
 import type { Result } from '../../base/result.ts'
+import type { PrincipalRef } from './types.ts'
 
 export type Outcome<T> = Result<T, Problem>
 
@@ -26,6 +27,8 @@ export interface Problem {
   readonly text: string
   /** The offending request field, such as `binding.principal.id`. */
   readonly field?: string
+  /** The owner of a credential that has been misused. Only the audit log gets this, and never the caller. */
+  readonly owner?: PrincipalRef
 }
 
 export { success } from '../../base/result.ts'

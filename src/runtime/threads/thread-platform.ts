@@ -115,20 +115,25 @@ class ThreadPlatform implements Platform {
 
   /** Sends immediately, so that the network works in parallel with the disk. */
   transmit(batches: readonly LinkMessages[]): void {
-    const frames: LinkFrame[] = []
-    for (const { to, shard, lane, envelopes } of batches) {
-      try {
-        for (const frame of this.#options.frames.encodeFrames(shard, lane, envelopes)) {
-          frames.push({ to, lane, frame })
-        }
-      } catch (error) {
-        this.log.error(
-          { to, error: (error as Error).message },
-          'cannot encode messages into frames',
-        )
-      }
-    }
+    const frames = batches.flatMap((batch) => this.#encode(batch))
     if (frames.length > 0) this.#options.sendFrames(frames)
+  }
+
+  /** A message that cannot be encoded is dropped. It must not take the others of its batch, such as heartbeats, with it. */
+  #encode(batch: LinkMessages): LinkFrame[] {
+    const { to, shard, lane, envelopes } = batch
+    try {
+      const frames = this.#options.frames.encodeFrames(shard, lane, envelopes)
+      return frames.map((frame) => ({ to, lane, frame }))
+    } catch (error) {
+      if (envelopes.length > 1)
+        return envelopes.flatMap((envelope) => this.#encode({ ...batch, envelopes: [envelope] }))
+      this.log.error(
+        { to, error: (error as Error).message },
+        'cannot encode a message into a frame',
+      )
+      return []
+    }
   }
 
   shardsOf(node: NodeName): ShardLayout | undefined {

@@ -41,6 +41,17 @@ type Action<A extends RegionAction['action']> = Extract<RegionAction, { readonly
 type MoveAction = Action<'move' | 'add' | 'remove'>
 type OperatorCaller = DriverCaller<'add-operator'>
 
+/** A region passes on some of Raft's refusals as single words, which tell an operator nothing. */
+const REFUSALS: Readonly<Record<string, string>> = {
+  'not-leader': 'its leader has just changed; try again',
+  'not-ready': 'its leader is not ready yet; try again',
+  'not-here': 'it has just moved; try again',
+  unreachable: 'its leader cannot reach that store',
+  behind: 'its replica on that store is still catching up',
+  'not-a-voter': 'its replica on that store is a learner',
+  'region epoch mismatch: stale': 'it has just been split, merged or moved; try again',
+}
+
 export class Admin {
   readonly #state: LeaderState
   readonly #scheduleUrgentStep: () => void
@@ -146,7 +157,12 @@ export class Admin {
       this.#state.sendStep(leader, descriptor, order, (error) => {
         this.#awaitingRegion.delete(caller)
         if (error === undefined) caller.reply()
-        else reject(caller, 'busy', error)
+        else
+          reject(
+            caller,
+            'busy',
+            `region ${descriptor.id} cannot do that now: ${REFUSALS[error] ?? error}`,
+          )
       })
     }
     if (action.action === 'split') {

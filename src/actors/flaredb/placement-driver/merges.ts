@@ -26,8 +26,8 @@ import {
   StepRunner,
 } from './leader-state.ts'
 
-/** A source that is not sealed on all its peers after this time is rolled back. */
-const SEAL_TIMEOUT_MS = 10_000
+/** A source that is not sealed on all its peers after this time is rolled back. It serves nothing meanwhile, so the time is short. */
+const SEAL_TIMEOUT_MS = 2000
 /** A merge whose source is not sealed after this time is cancelled. */
 const MERGE_TIMEOUT_MS = 10 * 60_000
 /** The delay before a region whose merge was cancelled may be merged again. */

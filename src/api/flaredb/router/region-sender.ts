@@ -217,7 +217,10 @@ export class RegionSender {
       }
       case 'not-ready':
         backoff.shortenDelay()
-        return retryAfter(1, unavailable(region, 'its new leader is not ready'))
+        return retryAfter(
+          1,
+          unavailable(region, 'it is being split or merged, or its new leader is not ready'),
+        )
       case 'too-large':
         return failed('invalid', `the write is too large for region ${id}; split it up`)
       case 'no-space':

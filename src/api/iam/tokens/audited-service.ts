@@ -96,7 +96,7 @@ export class AuditedTokenService {
     const grant = await this.#service.refresh(token, requestedScope)
     return this.#record(
       'iam:token:refresh',
-      grant.ok ? grant.value.access.principal : undefined,
+      grant.ok ? grant.value.access.principal : grant.problem.owner,
       grant,
     )
   }

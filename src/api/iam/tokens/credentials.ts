@@ -23,7 +23,7 @@ export interface CreatedCredential {
 }
 
 export interface CredentialDeps
-  extends Pick<TokenDeps, 'store' | 'cache' | 'randomBytes' | 'policy'> {
+  extends Pick<TokenDeps, 'store' | 'cache' | 'randomBytes' | 'policy' | 'maxCredentials'> {
   readonly revoker: Revoker
 }
 
@@ -66,7 +66,8 @@ export class Credentials {
       if (this.#isFull(rest.principal)) {
         const old =
           replaced === undefined ? undefined : findTokenRecord(found, 'credential', replaced)
-        if (replaced === undefined || old === undefined || !this.#isRevoked(old)) return TOO_MANY
+        if (replaced === undefined || old === undefined || !this.#isRevoked(old))
+          return tooMany(this.#limit)
         changes.push({ kind: 'credential', id: replaced, record: undefined })
       }
       return success({ rows: changes.map(encodeTokenChange), value: changes, auditInfo })
@@ -77,7 +78,11 @@ export class Credentials {
   }
 
   #isFull(principal: PrincipalRef): boolean {
-    return this.#deps.cache.credentialsOf(principal).size >= MAX_CREDENTIALS
+    return this.#deps.cache.credentialsOf(principal).size >= this.#limit
+  }
+
+  get #limit(): number {
+    return this.#deps.maxCredentials ?? MAX_CREDENTIALS
   }
 
   #isRevoked({ principal, epoch }: CredentialRecord): boolean {
@@ -156,8 +161,9 @@ const DUPLICATE_KEY = failure(
   'this public key is already registered; generate a new key pair',
 )
 const DELETED_KEY = failure('exists', 'this public key was deleted; generate a new key pair')
-const TOO_MANY = failure(
-  'in-use',
-  `the principal has ${MAX_CREDENTIALS} credentials, which is the limit; delete unused or expired ones`,
-)
+const tooMany = (limit: number) =>
+  failure(
+    'in-use',
+    `the principal has ${limit} credentials, which is the limit; delete unused or expired ones`,
+  )
 const NOT_FOUND = failure('not-found', 'the credential does not exist')

@@ -23,6 +23,8 @@ export interface TokenDeps {
   readonly issuer: string
   /** The SPIFFE trust domain that a client certificate must have to name a principal. Undefined: any. */
   readonly trustDomain?: string | undefined
+  /** How many credentials a principal can have. Default: 1000. */
+  readonly maxCredentials?: number
   /** The cluster secrets, the current one first. */
   readonly secrets: readonly string[]
   /** Authenticates the bootstrap credential, which is valid while no administrator exists. */

@@ -34,9 +34,12 @@ export class Federation {
     const found = cache.findIssuer(issuer)
     if (found === undefined) return UNKNOWN_ISSUER
     const [id, record] = found
-    const verified = await this.#keysOf(record).verify(token, record.audience)
+    const keys = this.#keysOf(record)
+    const verified = await keys.verify(token, record.audience)
     if (verified.ok) return federatedPrincipal(id, record, verified.value)
-    return failure('denied', verified.problem.text)
+    // The token may well be valid, so its owner should try again instead of logging in anew.
+    const { problem } = verified
+    return failure(problem.lacksKeys && keys.isUnreachable ? 'unavailable' : 'denied', problem.text)
   }
 
   #keysOf(record: IssuerRecord): IssuerKeys {

@@ -93,7 +93,7 @@ export class Sessions {
     const { type, session } = refreshed.value
     if (type === 'reused') {
       const ended = await this.end(token.session, 'reused')
-      return ended.ok ? INVALID_REFRESH_TOKEN : ended
+      return ended.ok ? reuseOf(session) : ended
     }
     const epoch = cache.epochOf(subjectOf(session.principal))
     if (type === 'expired' || session.epoch < epoch) return INVALID_REFRESH_TOKEN
@@ -163,7 +163,11 @@ function decodeSession(found: StoredRows, key: string): Session | undefined {
   return row && sessionRecord.decode(row.value)
 }
 
-const INVALID_REFRESH_TOKEN = failure(
-  'denied',
-  'the refresh token is invalid, expired or revoked; log in again',
-)
+const INVALID_TEXT = 'the refresh token is invalid, expired or revoked; log in again'
+const INVALID_REFRESH_TOKEN = failure('denied', INVALID_TEXT)
+
+/** A reuse suggests that the token was stolen, so the audit log must say whose it was. */
+const reuseOf = ({ principal }: Session): Outcome<never> => ({
+  ok: false,
+  problem: { reason: 'denied', text: INVALID_TEXT, owner: principal },
+})

@@ -7,7 +7,7 @@
 import { evaluateForPrincipal } from '../condition.ts'
 import { depthOf } from '../grants.ts'
 import { ownerLevel } from '../restrictions.ts'
-import { compilePermission, covers, overlaps } from '../rules.ts'
+import { compilePermission, covers, ESCALATION_ACTIONS, overlaps } from '../rules.ts'
 import type { Condition, Guardrail, Permission, PrincipalRef } from '../types.ts'
 import { isLastingAdministration } from './built-in-roles.ts'
 import {
@@ -30,7 +30,7 @@ export function checkAdministratorRemains(before: PolicyStore, draft: Draft): vo
     !hasAdministrator(draft, counts) && hasAdministrator(before, counts)
   if (isLost(({ kind }) => kind !== 'federated') || isLost(() => true)) {
     const text =
-      'the change would leave no system administrator; grant SystemAdmin to another user or service account first'
+      'the change would leave no system administrator who can undo every restriction; first grant SystemAdmin to another user or service account, which no such restriction affects'
     throw new ChangeRejected('in-use', text)
   }
 }
@@ -51,6 +51,12 @@ const ESSENTIAL = [
   ['iam:guardrail:delete', 'guardrail/*'],
 ] as const
 
+/**
+ * Deleting a deny grants what it has denied, which its target does not hold. So the target needs this instead. A guardrail may
+ * forbid it, because the administrator can delete that guardrail.
+ */
+const ESSENTIAL_UNDER_DENY = [...ESSENTIAL, [ESCALATION_ACTIONS.bind, '*']] as const
+
 /** Whether an account has `SystemAdmin` without expiry or condition, and can always use its essential permissions. */
 export function hasAdministrator(
   records: RecordSource,
@@ -60,7 +66,7 @@ export function hasAdministrator(
   const guardrails = records.all('guardrail').filter(({ scope }) => depthOf(scope) === 0)
   const denies = bindings
     .filter((binding) => binding.effect === 'deny' && ownerLevel(binding) === 0)
-    .filter(({ role }) => touchesEssential(permissionsOf(records, role)))
+    .filter(({ role }) => touches(ESSENTIAL_UNDER_DENY, permissionsOf(records, role)))
     .map((binding) => ({ ...binding, accounts: activeAccountsOf(binding.principal, records) }))
   const isUnrestricted = ([name, account]: readonly [string, PrincipalRef]): boolean =>
     counts(account) &&
@@ -77,14 +83,20 @@ export function hasAdministrator(
 const mayHold = (condition: Condition | undefined, account: PrincipalRef): boolean =>
   condition === undefined || evaluateForPrincipal(condition, account) !== 'false'
 
-function touchesEssential(permissions: readonly Permission[]): boolean {
+function touches(
+  essential: readonly (readonly [action: string, resource: string])[],
+  permissions: readonly Permission[],
+): boolean {
   const compiled = permissions.map(compilePermission)
-  return ESSENTIAL.some(([action, resource]) => overlaps(compiled, action, resource))
+  return essential.some(([action, resource]) => overlaps(compiled, action, resource))
 }
 
 function mayForbid({ kind, permissions }: Guardrail, account: PrincipalRef): boolean {
   if (kind === 'deny') {
-    return touchesEssential(permissions.filter(({ condition }) => mayHold(condition, account)))
+    return touches(
+      ESSENTIAL,
+      permissions.filter(({ condition }) => mayHold(condition, account)),
+    )
   }
   const certain = permissions
     .filter(

@@ -173,6 +173,6 @@ describe('a token of an external issuer', () => {
     clock.advance(3_600_000)
     assert.equal(reasonOf(await federation.authenticate(await token())), 'done')
     clock.advance(86_400_000)
-    assert.equal(reasonOf(await federation.authenticate(await token())), 'denied')
+    assert.equal(reasonOf(await federation.authenticate(await token())), 'unavailable')
   })
 })

@@ -214,6 +214,13 @@ describe('a change of the policy', () => {
     const groups = [create(group('inner', user('root'))), create(group('outer', groupRef('inner')))]
     const deny = create(binding('no', groupRef('outer'), 'SecurityAdmin', {}, 'deny'))
     assert.equal(fixture.change('root', ...groups, deny), 'in-use')
+    const handsOff = create(role('hands-off', { actions: ['iam:role:*'], resources: ['*'] }))
+    const onRoot = create(binding('hands-off', user('root'), 'hands-off', {}, 'deny'))
+    assert.equal(
+      fixture.change('root', handsOff, onRoot),
+      'in-use',
+      'root could not lift this deny',
+    )
     const leads = create(binding('leads', groupRef('outer'), 'SystemAdmin'))
     assert.equal(fixture.change('root', ...groups, leads, remove('binding', 'root')), 'done')
     assert.equal(fixture.change('root', update(group('inner'))), 'in-use')

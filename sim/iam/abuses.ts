@@ -1,0 +1,250 @@
+/**
+ * Drives IAM to its documented limits, as a hostile tenant or a thief would. The random workload cannot do that, because its naive model
+ * would need minutes for such a policy. So a seed runs one of these abuses on the healed cluster, after its history has been checked.
+ */
+
+import { CallFailed } from '../../src/client/failure.ts'
+import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
+import type { Condition, Permission, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
+import { KVDefinition } from '../../src/rpc/proto/etcdserverpb/kv.ts'
+import type { ClientHost } from '../clients/host.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+import { nameOf } from './checkers/policy-model.ts'
+import { Connection, outcomeOf } from './workload/connection.ts'
+import { bytesOf } from './workload/targets.ts'
+
+const CLIENT = 'abuser'
+const RETRY_US = 200_000
+/** In this time, every thread of a healthy node hears of a change. */
+const SPREAD_US = 1_000_000
+/** The number of credentials that a principal can have, scaled down. */
+export const MAX_KEYS = 100
+/** Keys that are created at the same moment can exceed the limit by a few. */
+const EXCESS_KEYS = 10
+
+const ORG = 'hostile'
+const PROJECT = `${ORG}/shop`
+const SHOP: Scope = { org: ORG, project: 'shop' }
+const LONG_NAME = 'a'.repeat(60)
+const user = (id: string): PrincipalRef => ({ kind: 'user', id })
+const [SUPERIOR, TENANT, APP] = [
+  user(LONG_NAME),
+  user(`${ORG}/${LONG_NAME}`),
+  user(`${PROJECT}/app`),
+]
+
+interface Scene {
+  readonly random: RandomStream
+  /** The administrator of the system, whom no rule restricts. */
+  readonly superior: Connection
+  /** The administrator of the hostile org. */
+  readonly tenant: Connection
+  /** Repeats a call until it is answered. Resolves to `OK`, or to the code of its error. */
+  codeOf(call: () => Promise<unknown>): Promise<string>
+  /** Reports a problem unless the call ends with `code`, and then waits for its change to spread. */
+  expect(code: string, what: string, call: () => Promise<unknown>): Promise<void>
+  report(problem: string): void
+}
+
+/** Runs one abuse through `endpoint`, and resolves to its problems. It does nothing if the workload has taken the rights of `rootKey` away. */
+export async function runAbuse(
+  host: ClientHost,
+  endpoint: string,
+  rootKey: string,
+): Promise<string[]> {
+  const problems: string[] = []
+  const connections: Connection[] = []
+  const connect = (token: string): Connection => {
+    const options = { host, client: CLIENT, address: '127.0.0.1', onAttempt: () => {} }
+    const connection = new Connection({ endpoints: [endpoint], token, timeoutMs: 9000 }, options)
+    connections.push(connection)
+    return connection
+  }
+  const codeOf: Scene['codeOf'] = async (call) => {
+    for (;;) {
+      const result = await outcomeOf(call())
+      if (!(result instanceof CallFailed)) return 'OK'
+      if (result.outcome === 'refused') return result.codeName
+      await host.sleep(CLIENT, RETRY_US)
+    }
+  }
+  const expect: Scene['expect'] = async (code, what, call) => {
+    const actual = await codeOf(call)
+    if (actual !== code) problems.push(`${what} ended with ${actual} instead of ${code}`)
+    await host.sleep(CLIENT, SPREAD_US)
+  }
+  const keys = await setUp(connect(rootKey), codeOf)
+  if (keys !== undefined) {
+    await host.sleep(CLIENT, SPREAD_US)
+    const random = host.random('abuse', '')
+    const [superior, tenant] = [connect(keys.superior), connect(keys.tenant)]
+    const report = (problem: string): void => void problems.push(problem)
+    await random.pick(ABUSES)({ random, superior, tenant, codeOf, expect, report })
+  }
+  for (const { endpoints } of connections) endpoints.close()
+  return problems
+}
+
+const times = <T>(count: number, create: (index: number) => T): T[] =>
+  Array.from({ length: count }, (_, index) => create(index))
+
+const bind = (id: string, principal: PrincipalRef, role: string, scope: Scope): PolicyRecord => ({
+  of: 'binding',
+  record: { id, principal, role, scope, effect: 'allow' },
+})
+
+const newKey = ({ tokens }: Connection, principal: PrincipalRef) =>
+  tokens.createCredential({
+    ...{ principal: nameOf(principal), label: '', scope: '' },
+    ...{ expiresMs: 0n, publicKey: new Uint8Array() },
+  })
+
+/** Removes the system's guardrails, and creates the two administrators. Resolves to their keys, or to undefined if a step is refused. */
+async function setUp(root: Connection, codeOf: Scene['codeOf']) {
+  const keys = { superior: '', tenant: '' }
+  const removeGuardrails = async (): Promise<void> => {
+    for await (const { record } of root.iam.records('guardrail'))
+      if (!record.record.id.includes('/')) await root.iam.remove('guardrail', record.record.id)
+  }
+  const createRecords = () =>
+    root.iam.create(
+      { of: 'org', record: { id: ORG, title: '' } },
+      { of: 'project', record: { id: PROJECT, title: '', resources: [`key/${ORG}/*`] } },
+      ...[SUPERIOR, TENANT, APP].map(
+        ({ id }): PolicyRecord => ({
+          of: 'user',
+          record: { id, title: '', disabled: false, deleted: false },
+        }),
+      ),
+      bind('superior', SUPERIOR, 'SystemAdmin', {}),
+      bind(`${ORG}/boss`, TENANT, 'OrgAdmin', { org: ORG }),
+    )
+  const createKeys = async (): Promise<void> => {
+    keys.superior = (await newKey(root, SUPERIOR)).secret
+    keys.tenant = (await newKey(root, TENANT)).secret
+  }
+  for (const step of [removeGuardrails, createRecords, createKeys])
+    if ((await codeOf(step)) !== 'OK') return undefined
+  return keys
+}
+
+/** Never holds. Each pattern backtracks for about 700 steps on the administrators' names, and a decision may take 200,000. */
+const COSTLY: Condition = {
+  any: times(2, () => ({
+    key: 'principal.id',
+    is: 'string-like',
+    of: times(200, () => `*${'a'.repeat(25)}!`),
+  })),
+}
+
+/** A costly guardrail must deny requests instead of delaying them, and the system's administrator must be able to delete it. */
+async function imposeCostlyRule({ random, superior, tenant, expect }: Scene): Promise<void> {
+  const [author, id, scope] = random.pick([
+    [tenant, `${PROJECT}/costly`, SHOP],
+    [superior, 'costly', {}],
+  ] as const)
+  const permissions = [{ actions: ['*'], resources: ['*'], condition: COSTLY }]
+  const read = () =>
+    tenant.call(KVDefinition, KVDefinition.methods.range, { key: bytesOf(`${ORG}/a`) })
+  await expect('OK', `the creation of the guardrail ${id}`, () =>
+    author.iam.create({ of: 'guardrail', record: { id, scope, kind: 'deny', permissions } }),
+  )
+  await expect('PERMISSION_DENIED', 'a read that is too costly to decide', read)
+  await expect('OK', `the deletion of the guardrail ${id}`, () =>
+    superior.iam.remove('guardrail', id),
+  )
+  await expect('OK', 'a read after that deletion', read)
+}
+
+/** To check many bindings of a wide role would stop a node for seconds, so such a change must be refused. */
+async function grantTooMuch({ random, tenant, expect }: Scene): Promise<void> {
+  const id = `${PROJECT}/wide`
+  const permission: Permission = {
+    actions: times(64, (index) => `shop:item${index}:read`),
+    resources: times(64, (index) => `key/${ORG}/${index}/*`),
+  }
+  const grant = (count: number) => () =>
+    tenant.iam.create(...times(count, (index) => bind(`${PROJECT}/b${index}`, APP, id, SHOP)))
+  await expect('OK', 'the creation of a wide role', () =>
+    tenant.iam.create({
+      of: 'role',
+      record: { id, title: '', permissions: times(4, () => permission) },
+    }),
+  )
+  await expect('INVALID_ARGUMENT', 'a change that grants too much', grant(random.between(15, 25)))
+  await expect('OK', 'a smaller change', grant(random.between(1, 3)))
+}
+
+/** No issuer may send such a subject, and every list that showed it would have to cope with its length. */
+async function nameHugeSubject({ random, tenant, expect }: Scene): Promise<void> {
+  const id = `corp#${'x'.repeat(random.pick([461, 5000, 100_000]))}`
+  const members = [{ kind: 'federated', id } as const]
+  await expect('INVALID_ARGUMENT', `a member whose name has ${id.length} characters`, () =>
+    tenant.iam.create({
+      of: 'group',
+      record: { id: `${ORG}/huge`, title: '', deleted: false, members },
+    }),
+  )
+}
+
+/** A thief creates keys until the account is full. After revoking them all, its owner must get a new one. */
+async function fillAccount({ random, tenant, codeOf, expect, report }: Scene): Promise<void> {
+  const create = () => newKey(tenant, APP)
+  let created = 0
+  const steal = async (): Promise<void> => {
+    while (created < 2 * MAX_KEYS && (await codeOf(create)) === 'OK') created++
+  }
+  await Promise.all(times(random.pick([4, 40]), steal))
+  if (created < MAX_KEYS || created > MAX_KEYS + EXCESS_KEYS)
+    report(`an account took ${created} keys, although its limit is ${MAX_KEYS}`)
+  await expect('OK', 'the revocation of those keys', () => tenant.tokens.revokeAll(nameOf(APP)))
+  await expect('OK', 'the creation of a key after that revocation', create)
+}
+
+/** These are what an administrator may need in order to undo a restriction. */
+const UNDOING_ACTIONS = ['binding', 'guardrail', 'role', 'group'].flatMap((kind) =>
+  ['*', 'create', 'update', 'delete', 'bind', 'escalate'].map((verb) => `iam:${kind}:${verb}`),
+)
+
+/** The last administrator imposes random restrictions on itself. It must be able to delete each one that IAM accepts. */
+async function restrictLastAdministrator({
+  random,
+  superior,
+  codeOf,
+  expect,
+}: Scene): Promise<void> {
+  const { iam } = superior
+  await expect('OK', 'the removal of all other administrators', async () => {
+    for await (const { record } of iam.records('binding'))
+      if (record.of === 'binding' && record.record.role === 'SystemAdmin')
+        if (record.record.id !== 'superior') await iam.remove('binding', record.record.id)
+  })
+  for (let round = 0; round < 20; round++) {
+    const id = `hands-off-${round}`
+    const actions = [...new Set(times(random.between(1, 4), () => random.pick(UNDOING_ACTIONS)))]
+    const permissions = [{ actions, resources: ['*'] }]
+    const scope = random.pick([{}, {}, { org: ORG }])
+    const deny = { id, principal: SUPERIOR, role: id, scope, effect: 'deny' } as const
+    const restriction = random.pick<PolicyRecord>([
+      { of: 'binding', record: deny },
+      { of: 'guardrail', record: { id, scope: {}, kind: 'deny', permissions } },
+    ])
+    const role: PolicyRecord = { of: 'role', record: { id, title: '', permissions } }
+    let storedId = id
+    const impose = async (): Promise<void> => {
+      storedId = (await iam.create(role, restriction)).at(-1)?.record.record.id ?? id
+    }
+    if ((await codeOf(impose)) !== 'OK') continue
+    await expect('OK', `the deletion of a ${restriction.of} that denies ${actions.join(' ')}`, () =>
+      iam.remove(restriction.of, storedId),
+    )
+  }
+}
+
+const ABUSES = [
+  imposeCostlyRule,
+  restrictLastAdministrator,
+  grantTooMuch,
+  nameHugeSubject,
+  fillAccount,
+]
