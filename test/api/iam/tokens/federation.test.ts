@@ -166,7 +166,11 @@ describe('a token of an external issuer', () => {
     const attempts = [token({}, unknownKey), token({}, unknownKey), token()].map(async (pending) =>
       federation.authenticate(await pending),
     )
-    assert.deepEqual((await Promise.all(attempts)).map(reasonOf), ['denied', 'denied', 'done'])
+    assert.deepEqual((await Promise.all(attempts)).map(reasonOf), [
+      'unavailable',
+      'unavailable',
+      'done',
+    ])
     assert.equal(fetched.length, 3)
   })
   it('is accepted for a limited time while its issuer is unreachable', async () => {
