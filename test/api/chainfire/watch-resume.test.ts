@@ -126,3 +126,12 @@ test("a stream's position advances only the watchers that the server had when it
   resume.onReached(30)
   assert.deepEqual(resumePositions(resume), expected, 'the new session has not restored them yet')
 })
+
+test('the answer to a progress request advances the watchers of its stream', () => {
+  const resume = new WatchResume()
+  resume.onCreate(watchFrom('k', 2))
+  resume.onResponse(response({ created: true, watchId: 0 }))
+  const progress = response({ watchId: -1 })
+  resume.onResponse(progress)
+  assert.deepEqual(resumePositions(resume), [[0, progress.header.revision + 1]])
+})

@@ -2,6 +2,7 @@
 
 import { Fifo } from '../../../base/fifo.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
+import { NO_WATCHER } from '../../../core/chainfire/watch/delivery.ts'
 import { startOf } from '../../../core/chainfire/watch/page.ts'
 import type {
   StreamState,
@@ -73,6 +74,9 @@ export class WatchResume {
     if (response.canceled) {
       this.#watchers.delete(watchId)
       this.#pendingCancels.delete(watchId)
+    } else if (watchId === NO_WATCHER) {
+      // This answers a progress request. The client now relies on its revision, so no watcher may resume before it.
+      this.onReached(header.revision)
     } else if (watcher !== undefined) {
       const last = events.at(-1)
       const revision = last?.kv.modRevision ?? header.revision
@@ -99,9 +103,9 @@ export class WatchResume {
     const creates: StreamState['creates'][number][] = []
     for (let watcher = this.#unreplayed?.next().value; watcher; ) {
       const { request, partialBytes } = watcher
-      const next = this.#nextOf(watcher)
+      watcher.next = this.#nextOf(watcher)
       this.#pendingReplays++
-      creates.push({ request, position: { next, partialBytes } })
+      creates.push({ request, position: { next: watcher.next, partialBytes } })
       if (creates.length >= maxWatchers) return { creates, cancels: [] }
       watcher = this.#unreplayed?.next().value
     }
