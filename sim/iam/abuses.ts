@@ -201,6 +201,44 @@ async function fillAccount({ random, tenant, codeOf, expect, report }: Scene): P
   await expect('OK', 'the creation of a key after that revocation', create)
 }
 
+/** The values that a single key has, and that a range may lack. */
+const VALUES_OF_KEY = { 'resource.id': `${ORG}/a`, 'resource.org': ORG, 'resource.project': 'shop' }
+
+/** A guardrail with a random condition protects a key. Whenever it forbids the read of that key, it must forbid that of any range around it. */
+async function readThroughRanges({ random, superior, codeOf, expect }: Scene): Promise<void> {
+  const randomTest = (): Condition => {
+    const [key, value] = random.pick(Object.entries(VALUES_OF_KEY))
+    const equals: Condition = { key, is: 'string-equals', of: [value] }
+    const exists: Condition = { key, is: 'exists', of: true }
+    return random.pick([equals, exists, { not: { key, is: 'exists', of: false } }])
+  }
+  const key = VALUES_OF_KEY['resource.id']
+  const read = (from: string, to: string) => () =>
+    superior.call(KVDefinition, KVDefinition.methods.range, {
+      key: bytesOf(from),
+      rangeEnd: bytesOf(to),
+    })
+  const condition = { all: times(random.between(1, 2), randomTest) }
+  const permissions = [{ actions: ['chainfire:kv:read'], resources: ['*'], condition }]
+  await expect('OK', 'the creation of a guardrail', () =>
+    superior.iam.create({
+      of: 'guardrail',
+      record: { id: 'secrets', scope: {}, kind: 'deny', permissions },
+    }),
+  )
+  if ((await codeOf(read(key, ''))) !== 'PERMISSION_DENIED') return
+  for (const [from, to] of [
+    [key, `${key}\0`],
+    [`${ORG}/`, `${ORG}0`],
+    ['h', 'i'],
+  ] as const)
+    await expect(
+      'PERMISSION_DENIED',
+      `a read from ${from} to ${to}, under ${JSON.stringify(condition)},`,
+      read(from, to),
+    )
+}
+
 /** These are what an administrator may need in order to undo a restriction. */
 const UNDOING_ACTIONS = ['binding', 'guardrail', 'role', 'group'].flatMap((kind) =>
   ['*', 'create', 'update', 'delete', 'bind', 'escalate'].map((verb) => `iam:${kind}:${verb}`),
@@ -247,4 +285,5 @@ const ABUSES = [
   grantTooMuch,
   nameHugeSubject,
   fillAccount,
+  readThroughRanges,
 ]

@@ -273,6 +273,11 @@ export const IAM = [
     edit('core/iam/policy/lockout.ts', 'touches(ESSENTIAL_UNDER_DENY,', 'touches(ESSENTIAL,'),
   ),
   mutant(
+    'range-lacks-id',
+    'a range does not evade a deny that tests whether a value of its keys exists',
+    edit('core/iam/condition.ts', '  resource.end !== undefined &&\n', '  false &&\n'),
+  ),
+  mutant(
     'revoked-keys-fill-account',
     'an account that a thief has filled with keys gets a new one after a revocation',
     edit('api/iam/tokens/credentials.ts', '|| !this.#isRevoked(old))', '|| true)'),

@@ -51,8 +51,11 @@ function valueAt(
 function test({ key, is, of }: ConditionTest, request: AuthorizationRequest): Truth {
   const value = valueAt(key, request)
   switch (is) {
-    case 'exists':
-      return (value !== undefined) === of
+    case 'exists': {
+      const isOfKeys =
+        request.resource.end !== undefined && /^resource\.(id|org|project)$/.test(key)
+      return value === undefined && isOfKeys ? undefined : (value !== undefined) === of
+    }
     case 'bool':
       return typeof value === 'boolean' ? value === of : undefined
     case 'ip-in':

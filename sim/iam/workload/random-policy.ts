@@ -327,6 +327,7 @@ export class RandomPolicy {
         of: [random.pick(['pr*', '*e*w', 'test*', 'pr*re*'])],
       },
       { key: 'resource.label.env', is: 'exists', of: this.#oneIn(2) },
+      { key: random.pick(['resource.id', 'resource.org']), is: 'exists', of: true },
       {
         key: 'resource.attribute.size',
         is: random.pick(['number-equals', 'number-below', 'number-above'] as const),

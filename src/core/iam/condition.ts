@@ -46,6 +46,16 @@ const KEY_PREFIXES: readonly [
   ['request.attribute.', ({ context }, name) => ownProperty(context.attributes, name)],
 ]
 
+/**
+ * Whether a range lacks a value that its keys may have: an ID, or the org and project if it is not within one project.
+ * If `exists` were false for such a value, a request for a range would evade a deny that applies to each of its keys.
+ */
+const variesWithinRange = (key: string, { resource }: AuthorizationRequest): boolean =>
+  resource.end !== undefined &&
+  (key === 'resource.id' ||
+    (key === 'resource.org' && resource.org === undefined) ||
+    (key === 'resource.project' && resource.project === undefined))
+
 function keyReader(key: string): KeyReader {
   if (Object.hasOwn(FIXED_KEYS, key)) return FIXED_KEYS[key] as KeyReader
   for (const [prefix, read] of KEY_PREFIXES) {
@@ -119,7 +129,10 @@ function compileTest(test: ConditionTest, read: KeyReader): CompiledCondition {
         return typeof value === 'boolean' ? toTruth(value === test.of) : 'unknown'
       }
     case 'exists':
-      return (request) => toTruth((read(request) !== undefined) === test.of)
+      return (request) =>
+        variesWithinRange(test.key, request)
+          ? 'unknown'
+          : toTruth((read(request) !== undefined) === test.of)
     case 'time-of-day':
       return compileTimeOfDay(test.of)
     default:
@@ -313,7 +326,7 @@ export function missingKeys(
   if ('all' in condition) return condition.all.flatMap((each) => missingKeys(each, request))
   if ('any' in condition) return condition.any.flatMap((each) => missingKeys(each, request))
   if ('not' in condition) return missingKeys(condition.not, request)
-  if (condition.is === 'exists') return []
+  if (condition.is === 'exists' && !variesWithinRange(condition.key, request)) return []
   return keyReader(condition.key)(request) === undefined ? [condition.key] : []
 }
 

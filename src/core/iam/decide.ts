@@ -53,7 +53,9 @@ export function decide(snapshot: Snapshot, request: AuthorizationRequest): Decis
  */
 const mustDecide = (snapshot: Snapshot, { principal, action }: AuthorizationRequest): boolean =>
   isIamAction(action) &&
-  snapshot.grantsOf(principal).allows.some(({ binding }) => isLastingAdministration(binding))
+  snapshot
+    .grantsAround(principal, undefined)
+    .allows.some(({ binding }) => isLastingAdministration(binding))
 
 function evaluate(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   const { table, revision } = snapshot

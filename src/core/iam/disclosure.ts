@@ -20,7 +20,9 @@ export function isKnownTo(
 ): boolean {
   const place = scopeOfId(rule)
   if (place.org === undefined) return true
-  const allows = snapshot.grantsOf(principal).allows.filter((grant) => !grant.isExpired(nowMs))
+  const allows = snapshot
+    .grantsAround(principal, place.org)
+    .allows.filter((grant) => !grant.isExpired(nowMs))
   return allows.some(({ scope }) => scope.org === place.org && areNested(scope, place))
 }
 

@@ -129,6 +129,31 @@ export interface EffectiveGrants {
   readonly denies: readonly Grant[]
 }
 
+/**
+ * The grants of one principal, by the org of their scope. Any tenant can put any principal into its groups, and bind roles to it.
+ * A request about another org's resource must not have to go through those grants.
+ */
+export class GrantsByOrg {
+  readonly #byOrg: ReadonlyMap<string | undefined, readonly Grant[]>
+
+  constructor({ allows, denies }: EffectiveGrants) {
+    this.#byOrg = Map.groupBy([...allows, ...denies], ({ scope }) => scope.org)
+  }
+
+  /** Returns the grants at the system, and those within `org`. */
+  around(org: string | undefined): EffectiveGrants {
+    const orgs = org === undefined ? [undefined] : [undefined, org]
+    const grants = orgs.flatMap((each) => this.#byOrg.get(each) ?? NO_GRANTS)
+    chargeCallForListing(grants.length)
+    return byEffect(grants)
+  }
+}
+
+const byEffect = (grants: readonly Grant[]): EffectiveGrants => ({
+  allows: grants.filter(({ denies }) => !denies),
+  denies: grants.filter(({ denies }) => denies),
+})
+
 /** The grants that apply to a resource, from the resource up to the system. */
 export const grantsAbove = (grants: readonly Grant[], resource: ResourceRef): readonly Grant[] =>
   grants
@@ -187,10 +212,7 @@ export class GrantIndex {
   effectiveGrants(principals: readonly number[]): EffectiveGrants {
     const grants = principals.flatMap((principal) => this.directGrants(principal))
     chargeCallForListing(principals.length + grants.length)
-    return {
-      allows: grants.filter(({ denies }) => !denies),
-      denies: grants.filter(({ denies }) => denies),
-    }
+    return byEffect(grants)
   }
 
   /** The offset of a principal's rows in the table. Writes them on first use. */

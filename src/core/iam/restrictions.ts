@@ -48,7 +48,10 @@ export const highestAllow = (
   snapshot: Snapshot,
   request: AuthorizationRequest,
 ): Grant | undefined =>
-  grantsAbove(snapshot.grantsOf(request.principal).allows, request.resource)
+  grantsAbove(
+    snapshot.grantsAround(request.principal, request.resource.org).allows,
+    request.resource,
+  )
     .toSorted((a, b) => grantLevel(a.binding) - grantLevel(b.binding))
     .find((grant) => grant.matches(request))
 
@@ -89,7 +92,11 @@ export function applicableDenies(
   snapshot: Snapshot,
   request: AuthorizationRequest,
 ): ApplicableRule<Grant>[] {
-  const { denies } = snapshot.grantsOf(request.principal)
+  const { principal, resource } = request
+  const maySpanOrgs = resource.end !== undefined && resource.org === undefined
+  const { denies } = maySpanOrgs
+    ? snapshot.grantsOf(principal)
+    : snapshot.grantsAround(principal, resource.org)
   return withoutExempt(deniesAt(denies, request), (rule) => rule.binding, snapshot, request)
 }
 

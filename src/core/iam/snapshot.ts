@@ -2,7 +2,13 @@
 
 import { deepCopy } from '../../base/deep-copy.ts'
 import { ConditionCache } from './condition.ts'
-import { type EffectiveGrants, GrantIndex, type GrantTable, NO_ROWS } from './grants.ts'
+import {
+  type EffectiveGrants,
+  GrantIndex,
+  GrantsByOrg,
+  type GrantTable,
+  NO_ROWS,
+} from './grants.ts'
 import { MalformedPolicy } from './pattern.ts'
 import { indexGroups, type PrincipalIndex } from './principals.ts'
 import { CompiledGuardrail, CompiledRole, Grant } from './rules.ts'
@@ -50,6 +56,7 @@ export class Snapshot {
   readonly malformed: Decision
   readonly tooCostly: Decision
   readonly #compiled: CompiledPolicy
+  #lastGrants: { readonly number: number | undefined; readonly grants: GrantsByOrg } | undefined
   readonly #withGroups = (principal: number) => this.principals.withGroups(principal)
 
   /** Compiles a copy of the policy. Throws `MalformedPolicy`, naming the record. */
@@ -135,6 +142,14 @@ export class Snapshot {
     return this.#compiled.index.effectiveGrants(
       number === undefined ? [] : this.#withGroups(number),
     )
+  }
+
+  /** Returns those grants of the principal that are at the system or within `org`. For the many decisions of one call, it finds the groups only once. */
+  grantsAround(principal: PrincipalRef, org: string | undefined): EffectiveGrants {
+    const number = this.principals.find(principal)
+    if (this.#lastGrants === undefined || this.#lastGrants.number !== number)
+      this.#lastGrants = { number, grants: new GrantsByOrg(this.grantsOf(principal)) }
+    return this.#lastGrants.grants.around(org)
   }
 
   /** The offset of the principal's rows in `table`. */

@@ -352,7 +352,7 @@ export class Reader {
 export const tooOld = (safePoint: Timestamp): Failure =>
   errorOutcome(
     'too-old',
-    `versions at or below ${safePoint} were garbage-collected, or the namespace was created since: use a newer timestamp`,
+    `versions at or below ${safePoint} were garbage-collected, or the namespace was created, recovered or changed to another mode since: use a newer timestamp`,
   )
 
 export const isEmptyRange = ({ from, to }: ScanRange): boolean =>

@@ -247,7 +247,7 @@ export class RegionSender {
       case 'future-version':
         return failed(
           'invalid',
-          `the version that was read is ahead of the clock of ${node}; correct that clock, or retry later`,
+          `the version that was read is ahead of the clock of ${node}; that clock is wrong, or the cluster was just restored; retry later`,
         )
     }
   }

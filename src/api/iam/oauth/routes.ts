@@ -125,7 +125,7 @@ export const oauthRoutes = (tokens: TokenComponents): HttpRoutes => ({
   '/oauth/introspect': endpoint(async (form, { address, authorization }) => {
     const service = tokens.serviceFor(address)
     const client = await authenticateClient(authorization, form, service, 'iam:token:introspect')
-    const claims = unwrap(await tokens.service.introspect(client, requireParam(form, 'token')))
+    const claims = unwrap(await service.introspect(client, requireParam(form, 'token')))
     return claims === undefined
       ? { active: false }
       : { active: true, token_type: 'Bearer', ...claims }

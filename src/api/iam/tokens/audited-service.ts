@@ -4,9 +4,9 @@
  */
 
 import type { Clock, Meter } from '../../../base/ports.ts'
-import { failure, type Outcome } from '../../../core/iam/outcome.ts'
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import type { FailedLogins } from '../../../core/iam/rate-limiter.ts'
-import { subjectOf } from '../../../core/iam/token/claims.ts'
+import { type AccessClaims, subjectOf } from '../../../core/iam/token/claims.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { ClientAuthenticator } from './client-authenticator.ts'
 import type { Federation } from './federation.ts'
@@ -111,6 +111,14 @@ export class AuditedTokenService {
     return this.#record('iam:token:exchange', principal, grant, {
       by: subjectOf(client.principal),
     })
+  }
+
+  /** A client without permission hears that the token is not active (RFC 7662, section 2.2). Only the audit log tells why. */
+  async introspect(client: OAuthClient, token: string): Promise<Outcome<AccessClaims | undefined>> {
+    const claims = await this.#service.introspect(client, token)
+    if (claims.ok || claims.problem.reason !== 'denied') return claims
+    await this.#record<undefined>('iam:token:introspect', client.principal, claims)
+    return success(undefined)
   }
 
   async revoke(token: string): Promise<Outcome<undefined>> {

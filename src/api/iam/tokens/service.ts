@@ -163,7 +163,7 @@ export class TokenService {
     return policy.isCutOff ? STALE_POLICY : success(undefined)
   }
 
-  /** Returns undefined if the token is invalid or the client may not inspect it (RFC 7662). */
+  /** Returns undefined if the token is invalid, and fails as `denied` if the client may not inspect it (RFC 7662). */
   async introspect(client: OAuthClient, token: string): Promise<Outcome<AccessClaims | undefined>> {
     const { policy, verifier } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
@@ -175,7 +175,8 @@ export class TokenService {
     }
     const { kind, id } = parseSubject(claims.sub) as PrincipalRef
     if (await this.#isAllowed(client, INTROSPECT, { kind, id })) return success(claims)
-    return policy.isCutOff ? STALE_POLICY : success(undefined)
+    if (policy.isCutOff) return STALE_POLICY
+    return failure('denied', `${self} may not ${INTROSPECT} for ${claims.sub}`)
   }
 
   /** Catches up before it denies, so that a permission that was just granted on another node works at once. */

@@ -79,9 +79,6 @@ export function checkNewCredential(
         'scope',
       )
     }
-    // A break-glass user's key is useless once its binding has expired.
-    if (grantor.snapshot.grantsOf(principal).allows.some(({ binding }) => binding.breakGlass))
-      return
     if (outlives) throw new ChangeRejected('denied', expiryError(presented), 'expires_ms')
   })
 }

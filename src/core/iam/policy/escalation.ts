@@ -87,7 +87,8 @@ interface Limit {
 
 export class EscalationGuard {
   readonly #grantor: Grantor
-  readonly #allows: readonly Grant[]
+  /** The caller's unconditional allows, by the org of their scope. */
+  readonly #allows: ReadonlyMap<string | undefined, readonly Grant[]>
   /** The caller's denies, and the guardrails that may treat it differently from others, by the org of their scope. */
   readonly #restrictions: ReadonlyMap<string | undefined, readonly Restriction[]>
   readonly #limits = new Map<Restriction, readonly Limit[]>()
@@ -99,7 +100,8 @@ export class EscalationGuard {
     const { allows, denies } = grantor.snapshot.grantsOf(grantor.principal)
     const isLive = (grant: Grant): boolean => !grant.isExpired(grantor.nowMs)
     this.#grantor = grantor
-    this.#allows = allows.filter((grant) => isLive(grant) && grant.condition === undefined)
+    const held = allows.filter((grant) => isLive(grant) && grant.condition === undefined)
+    this.#allows = Map.groupBy(held, ({ scope }) => scope.org)
     this.#ceiling = grantor.ceiling?.map(compilePermission)
     this.#records = records
     const restrictions = [
@@ -226,8 +228,10 @@ export class EscalationGuard {
   }
 
   #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
-    charge(this.#allows.length)
-    return grantsAbove(this.#allows, { ...scope, ...resourceOf(scope) })
+    const orgs = new Set([undefined, scope.org])
+    const allows = [...orgs].flatMap((org) => this.#allows.get(org) ?? [])
+    charge(allows.length)
+    return grantsAbove(allows, { ...scope, ...resourceOf(scope) })
       .filter(({ binding }) => effectiveExpiry(binding) >= untilMs && grantLevel(binding) <= level)
       .flatMap(({ role: { permissions } }) => {
         charge(STEPS_PER_RULE + permissions.all.length)

@@ -279,7 +279,9 @@ describe('tokens', { timeout: 600_000 }, () => {
       unwrap(await first.service.introspect(clientAs(CI), token))?.sub,
       'service-account/ci',
     )
-    assert.equal(unwrap(await first.service.introspect(eve, token)), undefined)
+    const audited = first.serviceFor('127.0.0.1')
+    assert.equal(unwrap(await audited.introspect(eve, token)), undefined)
+    assert.match(world.events.at(-1)?.error ?? '', /user\/eve may not iam:token:introspect/)
     const billing = { scope: '', audience: 'user/eve' }
     const eveToken = accessOf(await first.service.exchange(clientAs(CI), token, billing))
     assert.equal(unwrap(await first.service.introspect(eve, eveToken))?.sub, 'service-account/ci')

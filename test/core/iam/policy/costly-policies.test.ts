@@ -151,3 +151,16 @@ it("the system's own costly rules deny its administrator's reads, but not their 
   assert.equal(policy.change(root, remove('binding', 'deny')), 'done', policy.error)
   assert.equal(decide(policy.records.snapshot, readOf(root)).reason, 'allowed')
 })
+
+it("another org's groups cost an administrator's change no steps, although they list that administrator", () => {
+  const ids = times(3000, (index) => `zeta/g${index}`)
+  const policy = policyWith(
+    ...ids.flatMap((id, index) => [
+      group(id, olga, root),
+      roleBinding(`g${index}`, { kind: 'group', id }, 'OrgAuditor', { org: 'zeta' }),
+    ]),
+  )
+  const users = (prefix: string) => times(200, (index) => create(account(`${prefix}u${index}`)))
+  assert.equal(policy.change(olga, ...users('acme/')), 'done', policy.error)
+  assert.equal(policy.change(root, ...users('')), 'done', policy.error)
+})
