@@ -7,9 +7,10 @@ import { CallFailed } from '../../src/client/failure.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Condition, Permission, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
 import { KVDefinition } from '../../src/rpc/proto/etcdserverpb/kv.ts'
-import type { ClientHost } from '../clients/host.ts'
 import type { RandomStream } from '../engine/world/random.ts'
+import type { SimulatedHost } from '../serving/host.ts'
 import { nameOf } from './checkers/policy-model.ts'
+import { simulatedTokenExchange } from './token-exchange.ts'
 import { Connection, outcomeOf } from './workload/connection.ts'
 import { bytesOf } from './workload/targets.ts'
 
@@ -44,11 +45,13 @@ interface Scene {
   /** Reports a problem unless the call ends with `code`, and then waits for its change to spread. */
   expect(code: string, what: string, call: () => Promise<unknown>): Promise<void>
   report(problem: string): void
+  /** Lets the tenant's administrator exchange an access token. Resolves to the delegated token, or to undefined. */
+  delegate(subjectToken: string): Promise<string | undefined>
 }
 
 /** Runs one abuse through `endpoint`, and resolves to its problems. It does nothing if the workload has taken the rights of `rootKey` away. */
 export async function runAbuse(
-  host: ClientHost,
+  host: SimulatedHost,
   endpoint: string,
   rootKey: string,
 ): Promise<string[]> {
@@ -79,7 +82,9 @@ export async function runAbuse(
     const random = host.random('abuse', '')
     const [superior, tenant] = [connect(keys.superior), connect(keys.tenant)]
     const report = (problem: string): void => void problems.push(problem)
-    await random.pick(ABUSES)({ random, superior, tenant, codeOf, expect, report })
+    const delegate = (subjectToken: string) =>
+      simulatedTokenExchange(host)({ client: CLIENT, secret: keys.tenant, subjectToken })
+    await random.pick(ABUSES)({ random, superior, tenant, codeOf, expect, report, delegate })
   }
   for (const { endpoints } of connections) endpoints.close()
   return problems
@@ -239,6 +244,24 @@ async function readThroughRanges({ random, superior, codeOf, expect }: Scene): P
     )
 }
 
+/** The tenant may act for its own account, but no longer once the system has given that account a role. */
+async function actForSuperior(scene: Scene): Promise<void> {
+  const { random, superior, expect, report, delegate } = scene
+  let token = ''
+  await expect('OK', 'the login of an account', async () => {
+    const { secret } = await newKey(superior, APP)
+    token = (await superior.tokens.issue({ proof: { $case: 'secret', value: secret }, scope: '' }))
+      .accessToken
+  })
+  if ((await delegate(token)) === undefined) return
+  const role = random.pick(['SystemAdmin', 'SecurityAdmin', 'ProjectViewer'])
+  await expect('OK', 'the promotion of that account', () =>
+    superior.iam.create(bind('promoted', APP, role, {})),
+  )
+  if ((await delegate(token)) !== undefined)
+    report(`an org's administrator acts for an account that has ${role} on the whole system`)
+}
+
 /** These are what an administrator may need in order to undo a restriction. */
 const UNDOING_ACTIONS = ['binding', 'guardrail', 'role', 'group'].flatMap((kind) =>
   ['*', 'create', 'update', 'delete', 'bind', 'escalate'].map((verb) => `iam:${kind}:${verb}`),
@@ -286,4 +309,5 @@ const ABUSES = [
   nameHugeSubject,
   fillAccount,
   readThroughRanges,
+  actForSuperior,
 ]

@@ -278,6 +278,15 @@ export const IAM = [
     edit('core/iam/condition.ts', '  resource.end !== undefined &&\n', '  false &&\n'),
   ),
   mutant(
+    'tenant-acts-for-superior',
+    "a tenant's administrator cannot act for an account that has a role at a higher level",
+    edit(
+      'core/iam/policy/credentials.ts',
+      'if (requirements.length > 0) requireAll',
+      'if (false) requireAll',
+    ),
+  ),
+  mutant(
     'revoked-keys-fill-account',
     'an account that a thief has filled with keys gets a new one after a revocation',
     edit('api/iam/tokens/credentials.ts', '|| !this.#isRevoked(old))', '|| true)'),

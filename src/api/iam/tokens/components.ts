@@ -3,11 +3,13 @@
 import type { Clock, Meter } from '../../../base/ports.ts'
 import { RECORD_DEFAULTS } from '../../../core/iam/audit/record.ts'
 import { decide } from '../../../core/iam/decide.ts'
+import { ACT_FOR, checkDelegation } from '../../../core/iam/policy/credentials.ts'
 import { isActive } from '../../../core/iam/policy/record-source.ts'
 import { scopeOfId } from '../../../core/iam/policy/records.ts'
 import { FailedLogins } from '../../../core/iam/rate-limiter.ts'
 import { TokenCache } from '../../../core/iam/token/cache.ts'
 import { parseScope } from '../../../core/iam/token/scope.ts'
+import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { AuditClient } from '../state/audit-client.ts'
 import type { PolicyCache } from '../state/policy-cache.ts'
 import { TokenMinter, TokenVerifier } from './access-tokens.ts'
@@ -157,6 +159,8 @@ const tokenPolicy = (
     const context = { nowMs: clock.wallMs() }
     const ceiling = scope === '' ? {} : { ceiling: parseScope(scope) }
     const request = { principal, action, resource: located, context, ...ceiling }
-    return snapshot !== undefined && decide(snapshot, request).allowed
+    if (snapshot === undefined || !decide(snapshot, request).allowed) return false
+    const actor = { snapshot, principal, ceiling: ceiling.ceiling, ...context }
+    return action !== ACT_FOR || checkDelegation(policy.records, actor, resource as PrincipalRef).ok
   },
 })

@@ -5,6 +5,7 @@
 
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { MalformedPolicy } from '../../../core/iam/pattern.ts'
+import { ACT_FOR } from '../../../core/iam/policy/credentials.ts'
 import {
   type AccessClaims,
   downscope,
@@ -213,7 +214,6 @@ export class TokenService {
 }
 
 /** Checked on the principal being impersonated. */
-const ACT_FOR = 'iam:token:act-for'
 const INTROSPECT = 'iam:token:introspect'
 
 /** Returns the requested scope if it is within the held one. Undefined means unrestricted. */
@@ -255,6 +255,6 @@ const INVALID_SUBJECT_TOKEN = failure(
 )
 const DELEGATION_DENIED = failure(
   'denied',
-  'acting for the subject of this token requires iam:token:act-for',
+  'acting for the subject of this token requires iam:token:act-for, at the highest level at which that subject has a role',
 )
 const TOO_MANY_ACTORS = failure('denied', 'the token has been delegated too many times')

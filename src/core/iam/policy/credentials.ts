@@ -15,6 +15,7 @@ import { scopeOfId } from './records.ts'
 import {
   isPrincipal,
   requirementsToActAs,
+  requirementsToDelegate,
   requirementsToLockOut,
   requirementsToUse,
 } from './requirements.ts'
@@ -98,6 +99,21 @@ export function checkRevocation(
   return catchRejection(() =>
     requireAll(records, grantor, requirementsToLockOut(principal, action, context)),
   )
+}
+
+export const ACT_FOR = 'iam:token:act-for'
+
+/** Checks what a delegation needs besides `ACT_FOR` on its subject. */
+export function checkDelegation(
+  records: RecordSource,
+  actor: Grantor,
+  subject: PrincipalRef,
+): Outcome<undefined> {
+  const context = { records, nowMs: actor.nowMs }
+  return catchRejection(() => {
+    const requirements = requirementsToDelegate(subject, ACT_FOR, context)
+    if (requirements.length > 0) requireAll(records, actor, requirements)
+  })
 }
 
 /** A revocation for a misspelt name or a group must not look as if it had worked. A federated principal has no record to check. */

@@ -327,3 +327,23 @@ function forAccount(
     ...(after.disabled ? [] : requirementsToUse(principal, context)),
   ]
 }
+
+/**
+ * The requirements for a token that acts for `subject`, beyond `action` on the subject itself. Such a token has all the subject's
+ * rights. If a higher level has granted some of them, only that level can allow the delegation.
+ */
+export function requirementsToDelegate(
+  subject: PrincipalRef,
+  action: string,
+  context: CheckContext,
+): Requirement[] {
+  const recordScope = scopeOfId(subject.id)
+  if (levelOf(recordScope) === 0 || subject.kind === 'federated') return []
+  const levels = liveBindings([subject], 'allow', context)
+    .filter(({ scope }) => areNested(scope, recordScope))
+    .map(({ scope }) => levelOf(scope))
+  const level = levels.reduce((a, b) => Math.min(a, b), levelOf(recordScope))
+  if (level === levelOf(recordScope)) return []
+  const permissions = singlePermission(action, `${subject.kind}/${subject.id}`)
+  return [{ permissions, scope: recordScope, untilMs: 0, level }]
+}

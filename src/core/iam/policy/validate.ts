@@ -8,6 +8,7 @@ import type { Problem, ProblemReason } from '../outcome.ts'
 import { isKind, MalformedPolicy, ResourcePattern } from '../pattern.ts'
 import { MAX_GROUP_DEPTH } from '../principals.ts'
 import { parseId } from '../resource-id.ts'
+import { levelOf } from '../restrictions.ts'
 import { PermissionSet } from '../rules.ts'
 import { MAX_CALL_STEPS, withinSteps } from '../step-limit.ts'
 import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
@@ -288,10 +289,10 @@ export function checkReferences(draft: Draft): void {
 function checkRoleUnbound(role: string, draft: Draft): void {
   const [binding] = bindingsTo(draft, [{ kind: 'role', id: role }])
   if (binding === undefined) return
-  throw new ChangeRejected(
-    'in-use',
-    `role ${role} is used by binding ${binding.id}; delete the binding first`,
-  )
+  // The manager of a role may have no rights in the lower scopes that bind it, and so must not learn their names.
+  const isBelow = levelOf(binding.scope) > levelOf(scopeOfId(role))
+  const user = isBelow ? 'a binding in a lower scope' : `binding ${binding.id}`
+  throw new ChangeRejected('in-use', `role ${role} is used by ${user}; delete the binding first`)
 }
 
 /** `scopes` has the kinds of the deleted scopes, by ID. Tombstones do not prevent the deletion. */

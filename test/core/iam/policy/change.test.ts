@@ -289,6 +289,14 @@ describe('a change of the policy', () => {
     assert.equal(fixture.change('root', update(account('ivan'), revision + 1)), 'conflict')
     assert.equal(fixture.change('root', update(account('ivan'), revision)), 'done')
   })
+
+  it('does not name the binding of a tenant that keeps a role in use', () => {
+    const fixture = new Fixture()
+    const ofTenant = binding('acme/secret', user('ivan'), 'r', ACME)
+    assert.equal(fixture.change('root', create(role('r', READ)), create(ofTenant)), 'done')
+    const refused = validateChange(fixture.store, [remove('role', 'r')], undefined)
+    assert.match(refused.ok ? '' : refused.problem.text, /is used by a binding in a lower scope/)
+  })
 })
 
 describe('the cost of a change', () => {

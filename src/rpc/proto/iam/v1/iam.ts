@@ -307,7 +307,7 @@ export interface User {
   readonly id: string;
   readonly title: string;
   readonly disabled: boolean;
-  /** A deleted account's id is never reused. */
+  /** A deleted account's id is never reused. A create or an update ignores this field; only a delete operation sets it. */
   readonly deleted: boolean;
   /** Set on a disabled account. See `Guardrail.imposed_by`. */
   readonly imposedBy?: string | undefined;
