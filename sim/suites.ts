@@ -32,6 +32,7 @@ export const SUITES = [
   'mode',
   'feed',
   'requests',
+  'sprints',
   'iam',
   'tenants',
   'actors',

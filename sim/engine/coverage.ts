@@ -177,6 +177,7 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'iam' || suite === 'tenants')
     return ['raft.leader-transferred', 'audit.log-trimmed', 'audit.changes-trimmed']
   if (suite === 'maintenance') return ['kv.hashes-agreed', 'disk.alteration-detected']
+  if (suite === 'sprints') return ['region.split', 'region.collected']
   if (suite === 'requests')
     return ['region.split', 'region.merged', 'region.collected', 'region.session-evicted']
   return suite === 'flare' ? FLARE_MARKS : CHAINFIRE_MARKS

@@ -41,6 +41,8 @@ export interface Profile {
   readonly only?: readonly FlareBackground[]
   /** If true, the nodes have few faults, so that most calls succeed and the checkers can say more about each. */
   readonly isCalm?: boolean
+  /** If true, every seed is a sprint. Otherwise a third of the calm seeds are. */
+  readonly isSprint?: boolean
 }
 
 /** One seed in so many has each kind of background work. */
@@ -68,7 +70,8 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
     generateBackground(randomness, profile),
   )
   const hasHotKey = randomness.stream('hot-key', '').below(4) === 0
-  const isSprint = profile.isCalm && randomness.stream('sprint', '').below(3) === 0
+  const isSprint =
+    profile.isSprint ?? (profile.isCalm && randomness.stream('sprint', '').below(3) === 0)
   const isUndisturbed =
     profile.isCalm && randomness.stream('undisturbed', '').below(isSprint ? 2 : 3) === 0
   const pageRows = randomness.stream('page-rows', '').pick([2, 5, undefined, undefined])

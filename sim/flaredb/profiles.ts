@@ -20,9 +20,24 @@ function suite(name: string, profile: Profile, aim = (schedule: Schedule) => sch
 /** These runs end with their merge, so they are short. Other namespaces would draw the merges away from the clients' keys. */
 const MERGES: Profile = { operations: 120, only: ['stale-requests', 'feeds', 'backups'] }
 
+/** Without other background work and long keys, a seed is cheap, so races that need many tries are found soonest here. */
+const SPRINTS: Profile = {
+  operations: 300,
+  always: ['regions'],
+  only: [],
+  isCalm: true,
+  isSprint: true,
+}
+
+const withShortKeys = ({ workload, ...schedule }: Schedule): Schedule => ({
+  ...schedule,
+  workload: { ...workload, keyShape: workload.keyShape === 'text' ? 'text' : 'binary' },
+})
+
 export const FLARE_SUITES = {
   flare: suite('flare', { operations: 600 }, withLeaseAttacks),
   requests: suite('requests', { operations: 700, always: ['regions'], isCalm: true }),
+  sprints: suite('sprints', SPRINTS, withShortKeys),
   eventual: suite('eventual', { operations: 500, always: ['eventual'] }, withFormerReplica),
   mode: suite('mode', { operations: 400, always: ['modes'] }, withFormerReplica),
   merge: suite('merge', MERGES, withMerges),

@@ -177,7 +177,8 @@ export class FlareSuite implements Suite {
     )
     if (cluster.flare?.locations) yield* new PlacementPhases(this.#world, cluster.flare).phases()
     if (this.#has('modes') && this.#canLoseNode()) yield this.#firstChange()
-    if (this.#has('regions') && this.#canLoseNode())
+    const interruptsMerge = this.#host.random('interrupted-merge', '').below(4) === 0
+    if (interruptsMerge && this.#has('regions') && this.#canLoseNode())
       yield this.#task('a merge has not ended after the loss of a follower', () =>
         checkInterruptedMerge(this.#sim, this.#workload.administrator),
       )

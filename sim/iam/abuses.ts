@@ -7,6 +7,7 @@ import { CallFailed } from '../../src/client/failure.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Condition, Permission, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
 import { KVDefinition } from '../../src/rpc/proto/etcdserverpb/kv.ts'
+import { LeaseDefinition } from '../../src/rpc/proto/etcdserverpb/lease.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { SimulatedHost } from '../serving/host.ts'
 import { nameOf } from './checkers/policy-model.ts'
@@ -262,6 +263,36 @@ async function actForSuperior(scene: Scene): Promise<void> {
     report(`an org's administrator acts for an account that has ${role} on the whole system`)
 }
 
+/** The check of each key is within the limit of one decision. Together they would stop the node, so the call must be refused. */
+async function leaseCostlyKeys({ random, tenant, expect }: Scene): Promise<void> {
+  const lease = 7_000_000n
+  const { leaseGrant, leaseTimeToLive } = LeaseDefinition.methods
+  await expect('OK', 'the grant of a lease', () =>
+    tenant.call(LeaseDefinition, leaseGrant, { ID: lease, TTL: 3600n }),
+  )
+  for (let batch = random.between(10, 12); batch > 0; batch--) {
+    const keys = times(10, (index) => bytesOf(`${ORG}/${'a'.repeat(1000)}${batch}-${index}`))
+    await expect('OK', 'the put of keys with that lease', () =>
+      Promise.all(
+        keys.map((key) => tenant.call(KVDefinition, KVDefinition.methods.put, { key, lease })),
+      ),
+    )
+  }
+  const condition: Condition = {
+    key: 'resource.id',
+    is: 'string-like',
+    of: [`*${'a'.repeat(150)}b*`],
+  }
+  const permissions = [{ actions: ['chainfire:kv:*'], resources: ['*'], condition }]
+  const record = { id: `${PROJECT}/slow`, scope: SHOP, kind: 'deny', permissions } as const
+  await expect('OK', 'the creation of a slow guardrail', () =>
+    tenant.iam.create({ of: 'guardrail', record }),
+  )
+  await expect('PERMISSION_DENIED', 'a costly listing of the keys of a lease', () =>
+    tenant.call(LeaseDefinition, leaseTimeToLive, { ID: lease, keys: true }),
+  )
+}
+
 /** These are what an administrator may need in order to undo a restriction. */
 const UNDOING_ACTIONS = ['binding', 'guardrail', 'role', 'group'].flatMap((kind) =>
   ['*', 'create', 'update', 'delete', 'bind', 'escalate'].map((verb) => `iam:${kind}:${verb}`),
@@ -310,4 +341,5 @@ const ABUSES = [
   fillAccount,
   readThroughRanges,
   actForSuperior,
+  leaseCostlyKeys,
 ]

@@ -25,11 +25,20 @@ export interface ListedMutant extends Mutant {
 const inSuite = (suite: Suite, mutants: readonly Mutant[]): ListedMutant[] =>
   mutants.map((mutant) => ({ ...mutant, suite }))
 
+/** These past faults need a call to arrive at one exact moment, so only many cheap seeds find them soon. */
+const isRace = ({ name }: Mutant): boolean =>
+  [
+    'range-delete-misses-commit',
+    'reverse-scan-keeps-old-version',
+    'undetermined-at-transfer',
+  ].includes(name)
+
 export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('chainfire', [...CHAINFIRE, ...MEMBERSHIP]),
   ...inSuite('maintenance', MAINTENANCE),
   ...inSuite('flare', FLARE),
-  ...inSuite('requests', [...PAST_FAULTS, ...ATTACKS]),
+  ...inSuite('requests', [...PAST_FAULTS.filter((each) => !isRace(each)), ...ATTACKS]),
+  ...inSuite('sprints', PAST_FAULTS.filter(isRace)),
   ...inSuite('placement', PLACEMENT),
   ...inSuite('merge', MERGE),
   ...inSuite('feed', FEED),

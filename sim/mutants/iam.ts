@@ -287,6 +287,11 @@ export const IAM = [
     ),
   ),
   mutant(
+    'decisions-share-no-budget',
+    'a tenant cannot stop a node with many decisions, each of which is within its own limit',
+    edit('core/iam/decision-budget.ts', 'used < MAX_CALL_STEPS ?', 'true ?'),
+  ),
+  mutant(
     'revoked-keys-fill-account',
     'an account that a thief has filled with keys gets a new one after a revocation',
     edit('api/iam/tokens/credentials.ts', '|| !this.#isRevoked(old))', '|| true)'),

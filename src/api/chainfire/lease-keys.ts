@@ -15,6 +15,8 @@ import { ALL_KEYS, type Keys, onKeys } from './rules.ts'
 export const MAX_ATTEMPTS = 4
 /** The number of authorization checks after which a loop yields to the event loop. */
 export const CHECKS_PER_TURN = 1000
+/** The search for the widest range around a key takes about ten checks. */
+const KEYS_PER_TURN = CHECKS_PER_TURN / 10
 
 export class LeaseKeys {
   readonly #chainfire: Chainfire
@@ -67,7 +69,7 @@ export class LeaseKeys {
   async allowedRanges(verb: string, keys: readonly Bytes[]): Promise<readonly Keys[] | Status> {
     const ranges: Keys[] = []
     for (const [i, key] of keys.entries()) {
-      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await this.#call.clock.nextTurn()
+      if (i % KEYS_PER_TURN === KEYS_PER_TURN - 1) await this.#call.clock.nextTurn()
       const last = ranges.at(-1)
       if (last && spanContains(spanOf(last.key, last.rangeEnd), keyText(key))) continue
       const range = this.#widestRange(verb, key)

@@ -8,6 +8,7 @@ import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
+import { DecisionBudget } from '../../core/iam/decision-budget.ts'
 import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { MAX_CALL_STEPS, withinSteps } from '../../core/iam/step-limit.ts'
@@ -103,6 +104,15 @@ export interface IamGateDeps {
   readonly kinds: KindLookup
 }
 
+interface HowToDecide {
+  /** Skips the audit record of an allowed call, because open streams are checked again every second. */
+  readonly isRecheck?: boolean
+  /** The copy of the policy may lack a new grant, so a denial is `UNCONFIRMED`. */
+  readonly mayLackGrant?: boolean
+  /** The budget that this decision shares with others. */
+  readonly budget?: DecisionBudget
+}
+
 export class IamGate implements Gate, Authorizer {
   readonly authorizer: Authorizer = this
   readonly #rules: ReadonlyMap<string, AnyRule>
@@ -112,6 +122,7 @@ export class IamGate implements Gate, Authorizer {
   readonly #clock: ServerClock
   readonly #streams: OpenStreams
   readonly #waiting = new WaitingCalls()
+  readonly #budgets = new WeakMap<InterceptedCall, DecisionBudget>()
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
   readonly #callsPerSecond: () => number
@@ -165,7 +176,7 @@ export class IamGate implements Gate, Authorizer {
       }
       return this.#streams.onDecision(call, required, rejection)
     }
-    const result = this.#authenticate(call, false, isRefreshed)
+    const result = this.#authenticate(call, { mayLackGrant: !isRefreshed })
     if (result instanceof Promise) return this.#waiting.decideAfter(call, result, complete)
     return complete(result)
   }
@@ -181,13 +192,20 @@ export class IamGate implements Gate, Authorizer {
 
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection {
     if (!hasPrincipal(call)) return NO_PRINCIPAL
-    return this.#authorize(call, admittedCaller(call), required, false)
+    return this.#authorize(call, admittedCaller(call), required, { budget: this.#budgetOf(call) })
   }
 
   allows(call: InterceptedCall, required: RequiredAccess): boolean {
     const { snapshot } = this.#policy
     if (snapshot === undefined || !hasPrincipal(call)) return false
-    return decide(snapshot, this.#toRequest(call, required)).allowed
+    return this.#budgetOf(call).decide(snapshot, this.#toRequest(call, required)).allowed
+  }
+
+  /** Returns the budget for the decisions that a call's handler asks for. A stream lasts too long to have only one. */
+  #budgetOf(call: InterceptedCall): DecisionBudget {
+    const budget = this.#budgets.get(call) ?? new DecisionBudget()
+    if (!isStream(call)) this.#budgets.set(call, budget)
+    return budget
   }
 
   scopesOf(call: InterceptedCall, { action, resource }: RequiredAccess): readonly Scope[] {
@@ -228,7 +246,8 @@ export class IamGate implements Gate, Authorizer {
 
   /** Also at once when the policy or a token changes. */
   #recheckStreams(isDue?: (call: InterceptedCall) => boolean): void {
-    this.#streams.recheck((call) => this.#authenticate(call, true), isDue)
+    const how = { isRecheck: true, budget: new DecisionBudget() }
+    this.#streams.recheck((call) => this.#authenticate(call, how), isDue)
   }
 
   #toRequest(
@@ -279,14 +298,9 @@ export class IamGate implements Gate, Authorizer {
     return result
   }
 
-  /**
-   * `isRecheck` skips the audit record of an allowed call, because open streams are rechecked every
-   * second.
-   */
   #authenticate(
     call: InterceptedCall,
-    isRecheck: boolean,
-    isFinal = true,
+    how: HowToDecide,
   ): Decide | Status | Promise<Decide | Status> {
     const caller = this.#authenticator.authenticate(
       call,
@@ -295,7 +309,7 @@ export class IamGate implements Gate, Authorizer {
     const proceed = (identity: Caller | Status): Decide | Status =>
       identity instanceof Status
         ? this.#rejectUnauthenticated(call, identity)
-        : (required) => this.#authorize(call, identity, required, isRecheck, isFinal)
+        : (required) => this.#authorize(call, identity, required, how)
     return caller instanceof Promise ? caller.then(proceed) : proceed(caller)
   }
 
@@ -303,8 +317,7 @@ export class IamGate implements Gate, Authorizer {
     call: InterceptedCall,
     caller: Caller,
     required: readonly RequiredAccess[],
-    isRecheck: boolean,
-    isFinal = true,
+    { isRecheck = false, mayLackGrant = false, budget }: HowToDecide,
   ): Rejection {
     call.caller = caller
     trustPeer(call.peer)
@@ -320,9 +333,9 @@ export class IamGate implements Gate, Authorizer {
     const decideAll = (): Rejection => {
       for (const access of required) {
         const query = this.#toRequest(call, access, nowMs)
-        const decision = decide(snapshot, query)
+        const decision = budget ? budget.decide(snapshot, query) : decide(snapshot, query)
         if (!decision.allowed) {
-          if (!isFinal) return UNCONFIRMED
+          if (mayLackGrant) return UNCONFIRMED
           this.#audit.recordDenied(decisionRecord(call, query, decision))
           return permissionDenied(call, query, access.target)
         }

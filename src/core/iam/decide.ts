@@ -35,10 +35,14 @@ const scratchHashes = newScopeHashes()
  * Decides whether the policy in `snapshot` allows a request, without contacting the cluster. Guardrails and deny bindings
  * take precedence over permissions, and a request that nothing allows is denied.
  */
-export function decide(snapshot: Snapshot, request: AuthorizationRequest): Decision {
+export function decide(
+  snapshot: Snapshot,
+  request: AuthorizationRequest,
+  maxSteps = MAX_DECISION_STEPS,
+): Decision {
   if (!isAction(request.action) || !isResource(request.resource)) return snapshot.malformed
   return withinSteps(
-    MAX_DECISION_STEPS,
+    maxSteps,
     () => evaluate(snapshot, request),
     () =>
       mustDecide(snapshot, request)

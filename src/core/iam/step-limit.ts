@@ -9,6 +9,8 @@
  * The counters can be global, because an evaluation is synchronous.
  */
 
+import { unreachable } from '../../base/assert.ts'
+
 /** An ordinary decision takes a few dozen steps. This many take a few milliseconds. */
 export const MAX_DECISION_STEPS = 200_000
 /** This many steps take about a tenth of a second. */
@@ -73,4 +75,14 @@ export function withinSteps<T>(limit: number, evaluate: () => T, onTooMany: () =
     outerSteps = 0
   }
   return onTooMany()
+}
+
+/** Returns the result of `evaluate` and the steps that it has taken. They still count towards the limits around it. */
+export function countSteps<T>(evaluate: () => T): readonly [result: T, steps: number] {
+  const limit = Number.MAX_SAFE_INTEGER
+  return withinSteps(
+    limit,
+    () => [evaluate(), limit - stepsLeft] as const,
+    () => unreachable(limit as never),
+  )
 }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { decide } from '../../../../src/core/iam/decide.ts'
+import { DecisionBudget } from '../../../../src/core/iam/decision-budget.ts'
 import { disclose } from '../../../../src/core/iam/disclosure.ts'
 import { explain } from '../../../../src/core/iam/explain.ts'
 import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
@@ -163,4 +164,18 @@ it("another org's groups cost an administrator's change no steps, although they 
   const users = (prefix: string) => times(200, (index) => create(account(`${prefix}u${index}`)))
   assert.equal(policy.change(olga, ...users('acme/')), 'done', policy.error)
   assert.equal(policy.change(root, ...users('')), 'done', policy.error)
+})
+
+it("a series of decisions denies an org's costly requests in the end, but nobody's ordinary ones", () => {
+  const slow = {
+    actions: ['chainfire:kv:read'],
+    resources: ['*'],
+    condition: conditionWithSteps(100_000),
+  }
+  const { snapshot } = policyWith(guardrail('slow', SHOP, slow)).records
+  const budget = new DecisionBudget()
+  const reasons = times(200, () => budget.decide(snapshot, readOf(pia)).reason)
+  assert.deepEqual([reasons[0], reasons.at(-1)], ['allowed', 'too-costly'])
+  const write = { ...readOf(pia), action: 'chainfire:kv:write' }
+  assert.equal(budget.decide(snapshot, write).reason, 'allowed')
 })

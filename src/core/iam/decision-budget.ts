@@ -1,0 +1,28 @@
+/**
+ * Limits a long series of decisions that cannot be refused as a whole, such as one check of all open watches, or of all keys of a lease.
+ *
+ * Every decision may take an ordinary number of steps (see `step-limit.ts`). What it takes beyond that comes out of a budget of the
+ * resource's org, since that org has written the costly rules. Once its budget is used up, the org's costly requests are denied.
+ * So a tenant can delay the others only briefly, and cannot get their requests denied.
+ */
+
+import { decide } from './decide.ts'
+import type { Snapshot } from './snapshot.ts'
+import { countSteps, MAX_CALL_STEPS, MAX_DECISION_STEPS } from './step-limit.ts'
+import type { AuthorizationRequest, Decision } from './types.ts'
+
+const ORDINARY_STEPS = 1000
+
+export class DecisionBudget {
+  /** The steps beyond the ordinary ones that each org has used. */
+  readonly #used = new Map<string | undefined, number>()
+
+  decide(snapshot: Snapshot, request: AuthorizationRequest): Decision {
+    const { org } = request.resource
+    const used = this.#used.get(org) ?? 0
+    const limit = used < MAX_CALL_STEPS ? MAX_DECISION_STEPS : ORDINARY_STEPS
+    const [decision, steps] = countSteps(() => decide(snapshot, request, limit))
+    if (steps > ORDINARY_STEPS) this.#used.set(org, used + steps - ORDINARY_STEPS)
+    return decision
+  }
+}
