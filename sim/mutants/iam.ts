@@ -154,7 +154,7 @@ export const IAM = [
   mutant(
     'gate-denies-without-refresh',
     'a node refreshes its copy of the policy before it denies a call',
-    edit('api/gate/iam-gate.ts', 'if (!isFinal) return UNCONFIRMED', ''),
+    edit('api/gate/iam-gate.ts', 'if (mayLackGrant) return UNCONFIRMED', ''),
   ),
   mutant(
     'cut-off-node-rejects-key',

@@ -22,6 +22,7 @@ const SUITE_FILES: Partial<Record<Suite, readonly string[]>> = {
   maintenance: ['sim/chainfire', 'sim/mutants/chainfire.ts'],
   flare: ['sim/flaredb', 'sim/mutants/flare.ts'],
   requests: ['sim/flaredb', 'sim/mutants/past-faults.ts'],
+  sprints: ['sim/flaredb', 'sim/mutants/past-faults.ts'],
   merge: ['sim/flaredb', 'sim/mutants/merge.ts'],
   feed: ['sim/flaredb', 'sim/mutants/merge.ts'],
   eventual: ['sim/flaredb', 'sim/mutants/eventual.ts'],
