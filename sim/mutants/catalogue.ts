@@ -27,11 +27,7 @@ const inSuite = (suite: Suite, mutants: readonly Mutant[]): ListedMutant[] =>
 
 /** These past faults need a call to arrive at one exact moment, so only many cheap seeds find them soon. */
 const isRace = ({ name }: Mutant): boolean =>
-  [
-    'range-delete-misses-commit',
-    'reverse-scan-keeps-old-version',
-    'undetermined-at-transfer',
-  ].includes(name)
+  ['reverse-scan-keeps-old-version', 'undetermined-at-transfer'].includes(name)
 
 export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('chainfire', [...CHAINFIRE, ...MEMBERSHIP]),

@@ -174,6 +174,13 @@ export class IamGate implements Gate, Authorizer {
         const retry = () => (call.isClosed ? RATE_LIMITED : this.admit(call, request))
         return this.#waiting.decideAfter(call, this.#awaitRate(call), retry)
       }
+      // A stream stays open if its first watch is denied, and must still end with its credential.
+      if (
+        rejection?.code === Code.PERMISSION_DENIED &&
+        hasPrincipal(call) &&
+        !this.#streams.has(call)
+      )
+        this.#streams.onDecision(call, [], undefined)
       return this.#streams.onDecision(call, required, rejection)
     }
     const result = this.#authenticate(call, { mayLackGrant: !isRefreshed })

@@ -13,7 +13,7 @@ import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 import type { ResourceRef } from '../../../src/core/iam/types.ts'
 import { SERVER_CLOCK } from '../../../src/rpc/clock.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
-import type { Status } from '../../../src/rpc/grpc/status.ts'
+import { Code, type Status } from '../../../src/rpc/grpc/status.ts'
 import { RangeRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import type { Peer } from '../../../src/rpc/transport.ts'
 import { trustingAuthenticator } from '../../support/iam-server.ts'
@@ -172,7 +172,7 @@ it('an open stream is audited once when admitted and once when it loses its perm
   const listeners: RecordListener[] = []
   const poller = {
     listen: (listener: RecordListener) => void listeners.push(listener),
-    refresh() {},
+    refresh: (done: (isCurrent: boolean) => void) => done(true),
   }
   const policy = { snapshot, locate, poller }
   const gate = new IamGate({
@@ -206,6 +206,14 @@ it('an open stream is audited once when admitted and once when it loses its perm
   policy.snapshot = new Snapshot({ ...records, bindings: [] })
   await notifyChange()
   assert.deepEqual([stream.isClosed, audited], [true, ['allowed', 'denied']])
+
+  const denied = { ...stream, ...callAs('ada'), isClosed: false }
+  assert.equal((await gate.admit(denied, RANGE))?.code, Code.PERMISSION_DENIED)
+  await notifyChange()
+  assert.equal(denied.isClosed, false, 'a denied watch leaves its stream open')
+  Object.assign(policy, { snapshot: undefined })
+  await notifyChange()
+  assert.equal(denied.isClosed, true, 'that stream is still checked')
 })
 
 it('of very many streams, only those with an expired credential are checked every second', (t) => {
