@@ -222,7 +222,7 @@ export function isSelf({ kind, id }: PrincipalRef, call: CallInfo): boolean {
 
 export const QUERY_DENIED: Status = statusOf({
   reason: 'denied',
-  text: "querying another principal's access requires iam:decision:ask on the resource",
+  text: "explaining a decision, or querying another principal's access, requires iam:decision:ask on the resource",
 })
 
 export const wireDecision = (

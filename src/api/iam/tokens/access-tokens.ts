@@ -6,7 +6,6 @@ import {
   ACCESS_TOKEN_SECONDS,
   type AccessClaims,
   type Actor,
-  epochsOf,
   isTokenRevoked,
   parseSubject,
   streamEndMs,
@@ -32,8 +31,11 @@ export interface TokenSpec {
   /** Default: the cluster. */
   readonly audience?: string | undefined
   readonly session?: string | undefined
-  /** The session's revocation epoch. It replaces this node's, so that the token is revoked exactly if its session is. */
-  readonly epoch?: number | undefined
+  /**
+   * The revocation epochs of the credentials that the token is issued for, by subject. They replace this node's, so that the token
+   * is revoked if one of those credentials is, even if that has happened while the request was waiting.
+   */
+  readonly epochs?: ReadonlyMap<string, number> | undefined
   readonly actor?: Actor | undefined
   /** Unix time in seconds. It can only shorten the default lifetime. */
   readonly notAfter?: number | undefined
@@ -85,8 +87,8 @@ export class TokenMinter {
     const now = this.now()
     if (!now.ok) return now
     // Read before any wait, or the token could escape a revocation of the caller's credential.
-    const [cachedEpoch = 0, ...actorEpochs] = epochsOf(cache, subjectOf(principal), actor)
-    const epochs = [spec.epoch ?? cachedEpoch, ...actorEpochs]
+    const epochOf = (subject: string): number => spec.epochs?.get(subject) ?? cache.epochOf(subject)
+    const epochs = [subjectOf(principal), ...subjectsOf(actor)].map(epochOf)
     if (!(await isActiveNow(this.#deps, principal)))
       return this.#deps.policy.isCutOff ? STALE_POLICY : INACTIVE_PRINCIPAL
     const signer = await this.#keyring.signer(now.value)

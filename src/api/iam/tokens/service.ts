@@ -12,6 +12,7 @@ import {
   parseSubject,
   streamEndMs,
   subjectOf,
+  subjectsOf,
 } from '../../../core/iam/token/claims.ts'
 import { isScopeWithin, parseNewScope, parseScope } from '../../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
@@ -45,7 +46,8 @@ export interface ExchangeOptions {
   readonly audience: string
 }
 
-export interface TokenServiceDeps extends Pick<TokenDeps, 'catchUp' | 'issuer' | 'policy'> {
+export interface TokenServiceDeps
+  extends Pick<TokenDeps, 'cache' | 'catchUp' | 'issuer' | 'policy'> {
   readonly minter: TokenMinter
   readonly verifier: TokenVerifier
   readonly sessions: Sessions
@@ -113,13 +115,15 @@ export class TokenService {
     token: string,
     options: ExchangeOptions,
   ): Promise<Outcome<TokenGrant>> {
-    const { minter, issuer, policy } = this.#deps
+    const { minter, issuer, policy, cache } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
+    const self = subjectOf(client.principal)
+    // Read before any wait, because a revoke-all of the client meanwhile must end the new token too.
+    const ownEpoch = cache.epochOf(self)
     const claims = await this.#verifySubjectToken(token, client)
     const principal = claims && parseSubject(claims.sub)
     if (claims === undefined || principal === undefined)
       return policy.isCutOff ? STALE_POLICY : INVALID_SUBJECT_TOKEN
-    const self = subjectOf(client.principal)
     const actor = self === claims.sub ? undefined : self
     // The new token would not name the client's own actor, and would survive that actor's revocation.
     if (actor !== undefined && client.isDelegated) return DELEGATED_CLIENT
@@ -133,6 +137,9 @@ export class TokenService {
     if (!narrowed.value.ok)
       return narrowed.value.reason === 'scope-too-wide' ? SCOPE_TOO_WIDE : TOO_MANY_ACTORS
     const { scope, act, exp } = narrowed.value
+    const inherited = [claims.sub, ...subjectsOf(claims.act)].map(
+      (subject, i) => [subject, claims.cuts?.[i] ?? 0] as const,
+    )
     const access = await minter.issue({
       principal,
       client: self,
@@ -140,6 +147,7 @@ export class TokenService {
       audience: options.audience === '' ? issuer : options.audience,
       session: claims.sid,
       actor: act,
+      epochs: new Map([[self, ownEpoch], ...inherited]),
       notAfter: exp,
       // A delegated token does not name the actor's credential, so nothing could extend its streams.
       streamEndMs: act === undefined ? streamEndMs(claims) : undefined,
@@ -206,7 +214,7 @@ export class TokenService {
       client,
       scope,
       session: id,
-      epoch,
+      epochs: new Map([[subjectOf(principal), epoch]]),
       streamEndMs: expiresMs,
     })
     return access.ok ? success({ access: access.value, refresh: token }) : access

@@ -116,8 +116,8 @@ export function isTokenRevoked(revocations: Revocations, claims: AccessClaims): 
   return epochsOf(revocations, sub, act).some((latest, i) => latest > (cuts?.[i] ?? 0))
 }
 
-/** Computes the `cuts` claim of a new token: the revocation epochs of its subject and actors. */
-export const epochsOf = (
+/** Returns the current revocation epochs of a token's subject and actors, in the order of its `cuts` claim. */
+const epochsOf = (
   revocations: Revocations,
   subject: string,
   actor: Actor | undefined,

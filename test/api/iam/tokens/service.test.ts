@@ -259,6 +259,15 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(unwrap(await first.service.introspect(zed, token))?.sub, 'user/ada')
   })
 
+  it('end with their actor, even if its revocation arrives during their exchange', async () => {
+    const token = accessOf(await first.service.issueForClient(clientAs(ADA), ''))
+    const zoe = { kind: 'user', id: 'zoe' } as const
+    world.rights.add('user/zoe iam:token:act-for user/ada')
+    const exchanging = first.service.exchange(clientAs(zoe), token, { scope: '', audience: '' })
+    first.cache.apply({ kind: 'cut', id: 'user/zoe', record: { untilMs: world.clock.wallMs() } })
+    assert.equal(await principalOf(first, accessOf(await exchanging)), INVALID)
+  })
+
   it('are the only credentials that can be revoked by presenting them', async () => {
     for (const key of ['bootstrap-abc', newApiKey(randomBytes).text])
       assert.equal(reasonOf(await first.service.revoke(key)), 'invalid')
