@@ -10,6 +10,7 @@ import type { CredentialRecord } from '../token/records.ts'
 import { isScopeWithin, parseScope } from '../token/scope.ts'
 import type { PrincipalRef } from '../types.ts'
 import { EscalationGuard, type Grantor, type Requirement } from './escalation.ts'
+import { BOOTSTRAP_USER } from './lockout.ts'
 import { isActive, type RecordSource } from './record-source.ts'
 import { scopeOfId } from './records.ts'
 import {
@@ -80,6 +81,8 @@ export function checkNewCredential(
         'scope',
       )
     }
+    // Every key of the bootstrap user ends together with the bootstrap credential.
+    if (isPrincipal(principal)(BOOTSTRAP_USER)) return
     if (outlives) throw new ChangeRejected('denied', expiryError(presented), 'expires_ms')
   })
 }
