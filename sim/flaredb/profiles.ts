@@ -20,7 +20,7 @@ function suite(name: string, profile: Profile, aim = (schedule: Schedule) => sch
 /** These runs end with their merge, so they are short. Other namespaces would draw the merges away from the clients' keys. */
 const MERGES: Profile = { operations: 120, only: ['stale-requests', 'feeds', 'backups'] }
 
-/** Without other background work and long keys, a seed is cheap, so races that need many tries are found soonest here. */
+/** This profile has only changes of regions as its background work. That makes its seeds cheap, so they find rare races soonest. */
 const SPRINTS: Profile = {
   operations: 300,
   always: ['regions'],

@@ -38,7 +38,7 @@ const RECOVERY_US = 90 * SECOND
 const BOOTSTRAP_POLL_US = 300_000
 const ADDRESSES = ['127.0.0.1', '10.1.2.3', '192.168.0.1', 'fd00::1']
 const OPERATOR = 'operator'
-/** One seed in so many ends with an attack. */
+/** A run ends with an attack on the healed cluster with a probability of 1 in this number. */
 const ATTACK_ONE_IN = 3
 /** In this time, a node writes what it has buffered, or starts again. */
 const SETTLE_US = 3 * SECOND
