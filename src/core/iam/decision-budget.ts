@@ -3,7 +3,8 @@
  *
  * Every decision may take an ordinary number of steps (see `step-limit.ts`). What it takes beyond that comes out of a budget of the
  * resource's org, since that org has written the costly rules. Once its budget is used up, the org's costly requests are denied.
- * So a tenant can delay the others only briefly, and cannot get their requests denied.
+ * So a tenant can delay the others only briefly, and cannot get a request denied that lies within another org.
+ * All ranges that span projects share the budget of the system.
  */
 
 import { decide } from './decide.ts'

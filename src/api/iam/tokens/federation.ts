@@ -37,7 +37,7 @@ export class Federation {
     const keys = this.#keysOf(record)
     const verified = await keys.verify(token, record.audience)
     if (verified.ok) return federatedPrincipal(id, record, verified.value)
-    // The token may well be valid, so its owner should try again instead of logging in again.
+    // The token may well be valid, so its owner must hear that the issuer is down, and not that the token is wrong.
     const { problem } = verified
     return failure(problem.lacksKeys && keys.isUnreachable ? 'unavailable' : 'denied', problem.text)
   }
