@@ -157,3 +157,28 @@ test("an acknowledged transaction survives the drop of its primary key's namespa
   const [row] = await world.value(flare.get('kept', [key('a')], undefined))
   assert.deepEqual(row?.value, key('2'))
 })
+
+test('a transaction that began over an hour ago creates no locks, which would hold the safe point', async () => {
+  const world = new FlareWorld()
+  const now = await world.timestamp()
+  const errorAfter = async (ms: number): Promise<string> => {
+    const start = composeTs(physicalMs(now) - ms, 0)
+    const outcome = await world.outcome(world.flare().commit(start, [mutationOf('a', '1')]))
+    return outcome.ok ? '' : JSON.stringify(outcome.problem)
+  }
+  assert.match(await errorAfter(MAX_GC_DELAY_MS + 1000), /too-old.*an hour ago/)
+  assert.doesNotMatch(await errorAfter(MAX_GC_DELAY_MS - 60_000), /an hour ago/)
+})
+
+test('namespaces that are created one after another do not stop the safe point', async () => {
+  const placement = { ...FLARE_OPTIONS.placement, keepVersionsMs: 1000, safePointIntervalMs: 1000 }
+  const world = new FlareWorld({ flare: { ...FLARE_OPTIONS, placement } })
+  await world.put('a', '1')
+  await world.cluster.world.advance(10_000)
+  const start = await world.timestamp()
+  for (let i = 0; i < 350; i++) {
+    void world.flare().createNamespace(`n${i}`, 'strong')
+    await world.cluster.world.advance(10)
+  }
+  assert.ok((await world.safePoint()) > start)
+})

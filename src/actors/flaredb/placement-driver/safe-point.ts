@@ -2,7 +2,8 @@
 
 import {
   advanceSafePoint,
-  lockFloor,
+  LockFloors,
+  retentionStart,
   updateServiceSafePoint,
 } from '../../../core/flaredb/placement/safe-point.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
@@ -30,6 +31,7 @@ export class GcSafePoint {
   /** Updates that wait for a timestamp. */
   readonly #pending: Update[] = []
   #fetching = false
+  readonly #lockFloors = new LockFloors()
 
   constructor(state: LeaderState) {
     this.#state = state
@@ -93,7 +95,8 @@ export class GcSafePoint {
   #advance(now: Timestamp): void {
     const { cluster, limits, context } = this.#state
     const previous = cluster.safePoint
-    const { oldest: oldestLock, unknown } = lockFloor(this.#state.view())
+    const target = retentionStart(now, limits.keepVersionsMs)
+    const { oldest: oldestLock, unknown } = this.#lockFloors.update(this.#state.view(), target)
     if (unknown > 0) {
       this.#nextAdvanceMs = Math.min(this.#nextAdvanceMs, context.nowMs + RETRY_INTERVAL_MS)
     }

@@ -10,7 +10,9 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { VERSION_0_6 } from '../../../base/versions.ts'
+import { MAX_GC_DELAY_MS } from '../../../core/flaredb/placement/safe-point.ts'
 import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   Namespace,
   NamespaceId,
@@ -89,6 +91,11 @@ const QUEUE_SHARE = 7 / 8
 const COMMIT_UNDETERMINED = errorOutcome(
   'undetermined',
   'the outcome of this commit could not be found out, so it may have been applied; read before writing again',
+)
+
+const START_TOO_OLD = errorOutcome(
+  'too-old',
+  'the transaction began more than an hour ago; if you have sent this commit before, read its keys to learn the outcome, and otherwise begin again',
 )
 
 const RESERVED = errorOutcome(
@@ -300,16 +307,21 @@ export class FlareRouter {
       else done(success(outcome))
     }
     this.#resolveNamespaces(mutations, new Map(), done, (resolved) =>
-      this.#clients.timestamps.validate(startTs, backoff, done, () =>
-        new Committer(this.#clients, {
-          startTs,
-          firstStartTs,
-          mutations: resolved,
-          backoff,
-          done: onOutcome,
-        }).run(),
-      ),
+      this.#clients.timestamps.validate(startTs, backoff, done, () => {
+        const commit = { startTs, firstStartTs, mutations: resolved, backoff, done: onOutcome }
+        if (this.#isTooOldToLock(startTs)) done(START_TOO_OLD)
+        else new Committer(this.#clients, commit).run()
+      }),
     )
+  }
+
+  /**
+   * The safe point stays below the oldest lock. Without this limit, a client could stop garbage collection for the whole cluster, by
+   * sending overlapping commits that all have the same start.
+   */
+  #isTooOldToLock(startTs: Timestamp): boolean {
+    const nowMs = this.#clients.timestamps.estimatePhysicalMs() ?? 0
+    return nowMs - physicalMs(startTs) > MAX_GC_DELAY_MS
   }
 
   /** Gives up keys that `beginRetry` reserved. Any that it misses expire. */

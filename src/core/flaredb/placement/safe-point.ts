@@ -14,7 +14,7 @@ import {
   physicalMs,
   previousTs,
 } from '../region/timestamps.ts'
-import type { Timestamp } from '../region/types.ts'
+import type { NamespaceId, Timestamp } from '../region/types.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { SafePointRecord, ServiceSafePoint } from './records.ts'
 import type { RegionInfo } from './region-index.ts'
@@ -38,6 +38,10 @@ export interface GcBounds {
   readonly oldestLock: Timestamp
 }
 
+/** Returns the timestamp that lies the GC life time before `now`. */
+export const retentionStart = (now: Timestamp, keepMs: number): Timestamp =>
+  physicalMs(now) > keepMs ? composeTs(physicalMs(now) - keepMs, 0) : NO_TS
+
 /** Advances the safe point to `now`, a fresh timestamp, and drops expired service safe points. */
 export function advanceSafePoint(
   record: SafePointRecord,
@@ -46,7 +50,7 @@ export function advanceSafePoint(
 ): SafePointRecord {
   const nowMs = physicalMs(now)
   const services = record.services.filter(({ untilMs }) => untilMs > nowMs)
-  let target = nowMs > keepMs ? composeTs(nowMs - keepMs, 0) : NO_TS
+  let target = retentionStart(now, keepMs)
   const floor = composeTs(Math.max(0, nowMs - keepMs - MAX_GC_DELAY_MS), 0)
   for (const { service, ts } of services) {
     target = earlierTs(target, service.startsWith(BACKUP_SERVICE_PREFIX) ? ts : laterTs(ts, floor))
@@ -79,9 +83,7 @@ export function updateServiceSafePoint(
 }
 
 export interface LockFloor {
-  /**
-   * The start timestamp of the oldest lock; `MAX_TS` if there is none, `NO_TS` if it is unknown.
-   */
+  /** The timestamp that the safe point must stay below, usually the start of the oldest lock. It is `MAX_TS` if there is none. */
   readonly oldest: Timestamp
   /** The number of regions, and gaps between regions, whose oldest lock is unknown. */
   readonly unknown: number
@@ -93,21 +95,46 @@ export interface LockFloor {
  *
  * Reports must be younger than the GC life time. A lock written after a report is then too recent
  * to matter, since a transaction commits after its last lock was written.
+ *
+ * A namespace whose reports are incomplete holds the safe point where it last allowed it to be. If the safe point had to wait
+ * until all reports are complete at the same moment, a tenant could stop it by creating one namespace after another.
  */
-export function lockFloor(view: ClusterView): LockFloor {
-  let oldest = MAX_TS
-  let unknown = 0
-  for (const { namespace } of view.cluster.namespaces.values()) {
-    if (namespace.mode !== 'strong') continue
-    const regions = view.cluster.regions.inNamespace(namespace.id)
-    unknown += countGaps(regions)
-    for (const region of regions) {
-      const lock = oldestLockOf(region, view) ?? MAX_TS
-      if (lock === NO_TS) unknown += 1
-      oldest = earlierTs(oldest, lock)
+export class LockFloors {
+  /** How far each strong namespace allowed the safe point to go, when its reports were last complete. */
+  #allowed = new Map<NamespaceId, Timestamp>()
+  /** The same for every other namespace, which had no locks at the last call. */
+  #lastTarget = NO_TS
+
+  /** `target` is where the safe point would be without locks. */
+  update(view: ClusterView, target: Timestamp): LockFloor {
+    const allowed = new Map<NamespaceId, Timestamp>()
+    let oldest = MAX_TS
+    let unknown = 0
+    for (const { namespace } of view.cluster.namespaces.values()) {
+      if (namespace.mode !== 'strong') continue
+      const reported = lockFloorOf(view.cluster.regions.inNamespace(namespace.id), view)
+      const before = this.#allowed.get(namespace.id) ?? this.#lastTarget
+      const floor = earlierTs(reported.oldest, reported.unknown === 0 ? MAX_TS : before)
+      allowed.set(namespace.id, earlierTs(floor, target))
+      oldest = earlierTs(oldest, floor)
+      unknown += reported.unknown
     }
+    this.#allowed = allowed
+    this.#lastTarget = target
+    return { oldest, unknown }
   }
-  return { oldest: unknown === 0 ? oldest : NO_TS, unknown }
+}
+
+/** Returns the oldest lock that the regions of one namespace have reported, and how many reports are missing. */
+function lockFloorOf(regions: readonly RegionInfo[], view: ClusterView): LockFloor {
+  let oldest = MAX_TS
+  let unknown = countGaps(regions)
+  for (const region of regions) {
+    const lock = oldestLockOf(region, view) ?? MAX_TS
+    if (lock === NO_TS) unknown += 1
+    else oldest = earlierTs(oldest, lock)
+  }
+  return { oldest, unknown }
 }
 
 /** Describes whether a region holds the safe point back. */

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import { applyStepDowns } from '../../../../src/core/flaredb/placement/heartbeats.ts'
-import { explainLocks, lockFloor } from '../../../../src/core/flaredb/placement/safe-point.ts'
+import { explainLocks, LockFloors } from '../../../../src/core/flaredb/placement/safe-point.ts'
 import { composeTs, MAX_TS, NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { RegionId } from '../../../../src/core/flaredb/region/types.ts'
 import { ModelCluster, type ModelRegion } from './model-cluster.ts'
@@ -37,7 +37,7 @@ class TwoRegions {
   }
 
   floorWithoutHeartbeats() {
-    const { oldest, unknown } = lockFloor(this.cluster.view)
+    const { oldest, unknown } = new LockFloors().update(this.cluster.view, YOUNG)
     return [oldest, unknown]
   }
 
@@ -92,6 +92,20 @@ describe('the lock floor', () => {
     applyStepDowns(cluster.state, n1, [ids[0]])
     assert.deepEqual(fixture.floorWithoutHeartbeats(), [NO_TS, 1])
     assert.deepEqual(fixture.floor(), [MAX_TS, 0])
+  })
+
+  it('stays where a namespace last allowed the safe point to be, while its reports are incomplete', () => {
+    const fixture = new TwoRegions()
+    const floors = new LockFloors()
+    const floorAt = (ms: number) => {
+      fixture.cluster.sendHeartbeats()
+      return floors.update(fixture.cluster.view, composeTs(ms, 0)).oldest
+    }
+    assert.equal(floorAt(2000), MAX_TS)
+    fixture.region(0).oldestLock = NO_TS
+    assert.deepEqual([floorAt(3000), floorAt(4000)], [YOUNG, YOUNG])
+    fixture.region(1).oldestLock = OLD
+    assert.equal(floorAt(5000), OLD)
   })
 
   it('is unknown until the children of a split have been reported', () => {
