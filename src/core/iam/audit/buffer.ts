@@ -174,7 +174,8 @@ const LOSS_RECORD = {
   reason: 'the audit buffer overflowed; these decisions were not recorded individually',
 } as const
 
-const isDecision = ({ action }: AuditRecord): boolean => action !== LOSS_RECORD.action
+/** The action would not tell, because the caller of `Authorize` chooses it. */
+const isDecision = ({ kind }: AuditRecord): boolean => kind !== LOSS_RECORD.kind
 
 const mergeKey = ({
   kind,
