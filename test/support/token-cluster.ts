@@ -85,6 +85,7 @@ export class TokenCluster {
     isFresh: true,
     isCutOff: false,
     isActive: ({ kind, id }) => !this.disabled.has(`${kind}/${id}`),
+    mayActFor: (caller, subject) => this.policy.isAllowed(caller, 'iam:token:act-for', subject),
     isAllowed: ({ principal, scope }, action, resource) =>
       scope === '' &&
       this.rights.has(

@@ -98,6 +98,8 @@ export interface Caller {
   readonly credentialId?: string | undefined
   /** True for an access token that names another principal as its actor. */
   readonly isDelegated?: boolean
+  /** For an API key or an access token: the principal's revocation epoch when it was issued. */
+  readonly epoch?: number
   readonly method: 'token' | 'api-key' | 'certificate' | 'bootstrap'
 }
 

@@ -20,6 +20,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../core/chainfire/kv/types.ts'
+import { countSteps } from '../../core/iam/step-limit.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Scope } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
@@ -35,7 +36,7 @@ import type {
   Reserve,
 } from '../chainfire/router/chainfire.ts'
 import { statusOf } from './errors.ts'
-import { CHECKS_PER_TURN, LeaseKeys, leaseChanged, leasesIn, MAX_ATTEMPTS } from './lease-keys.ts'
+import { LeaseKeys, leaseChanged, leasesIn, MAX_ATTEMPTS } from './lease-keys.ts'
 import { type LeaseVerb, onLease } from './rules.ts'
 
 type Result<T> = Promise<Outcome<T> | Status>
@@ -104,6 +105,10 @@ function checkingKeys(open: LeaseAccess, keys: LeaseKeys): LeaseAccess {
 
 /** Bounds the size of a lease record. */
 const MAX_OWNER_SCOPES = 16
+/** A call that checks many leases lets other calls run after this many steps (see `step-limit.ts`). */
+const STEPS_PER_TURN = 200_000
+/** The steps that the check of one lease takes besides its patterns and conditions. */
+const STEPS_PER_CHECK = 200
 
 /**
  * Formats an owner as `acme/bank acme/shop|HASH`: the scopes, then the creator. Without scopes the
@@ -127,6 +132,8 @@ class OwnedLeases implements LeaseAccess {
   readonly #call: LeaseCall
   readonly #keys: LeaseKeys
   #creatorHash: string | undefined
+  /** The steps of the policy that this call has used since it last let other calls run. */
+  #stepsInTurn = 0
 
   constructor(chainfire: Chainfire, authorizer: Authorizer, call: LeaseCall) {
     this.#chainfire = chainfire
@@ -171,14 +178,10 @@ class OwnedLeases implements LeaseAccess {
     const all = await this.#chainfire.leases(reserveFor(this.#call))
     if (!all.ok) return all
     const value: ListedLease[] = []
-    for (const [i, lease] of all.value.entries()) {
-      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await this.#call.clock.nextTurn()
-      if (
-        this.#permissionsFor('read', lease.id, lease.owner).every((permission) =>
-          this.#allows(permission),
-        )
-      )
-        value.push(lease)
+    for (const lease of all.value) {
+      const required = this.#permissionsFor('read', lease.id, lease.owner)
+      if (this.#counted(() => required.every((each) => this.#allows(each)))) value.push(lease)
+      if (this.#stepsInTurn > STEPS_PER_TURN) await this.#endTurn()
     }
     return { ...all, value }
   }
@@ -196,7 +199,8 @@ class OwnedLeases implements LeaseAccess {
   async txn(request: TxnRequest, sink?: PairSink): Result<CommandResult> {
     const guards: LeaseGuard[] = []
     for (const id of new Set(leasesIn({ op: 'txn', request }))) {
-      const owner = this.#callerOwner('grant', id)
+      if (this.#stepsInTurn > STEPS_PER_TURN) await this.#endTurn()
+      const owner = this.#counted(() => this.#callerOwner('grant', id))
       if (owner instanceof Status) return owner
       guards.push({ id, owner })
     }
@@ -209,6 +213,17 @@ class OwnedLeases implements LeaseAccess {
         if (found.value.ttl >= 0) guards[i] = { id, owner: found.value.owner }
       }
     }
+  }
+
+  #counted<T>(check: () => T): T {
+    const [result, steps] = countSteps(check)
+    this.#stepsInTurn += STEPS_PER_CHECK + steps
+    return result
+  }
+
+  #endTurn(): Promise<void> {
+    this.#stepsInTurn = 0
+    return this.#call.clock.nextTurn()
   }
 
   /** Returns the owner formed from the scopes in which the caller is allowed `verb`. */

@@ -14,7 +14,7 @@ import { ALL_KEYS, type Keys, onKeys } from './rules.ts'
 /** For an operation whose lease changes between the check and the write. */
 export const MAX_ATTEMPTS = 4
 /** The number of authorization checks after which a loop yields to the event loop. */
-export const CHECKS_PER_TURN = 1000
+const CHECKS_PER_TURN = 1000
 /** The search for the widest range around a key takes about ten checks. */
 const KEYS_PER_TURN = CHECKS_PER_TURN / 10
 

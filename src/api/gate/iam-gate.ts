@@ -123,6 +123,7 @@ export class IamGate implements Gate, Authorizer {
   readonly #streams: OpenStreams
   readonly #waiting = new WaitingCalls()
   readonly #budgets = new WeakMap<InterceptedCall, DecisionBudget>()
+  readonly #lastScopes = new WeakMap<InterceptedCall, Scope>()
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
   readonly #callsPerSecond: () => number
@@ -218,23 +219,30 @@ export class IamGate implements Gate, Authorizer {
   scopesOf(call: InterceptedCall, { action, resource }: RequiredAccess): readonly Scope[] {
     if (!hasPrincipal(call)) return []
     if (this.allows(call, { action, resource })) return [{}]
-    const scopes = new Map<string, Scope>()
-    for (const { scope } of this.#policy.snapshot?.grantsOf(admittedCaller(call).principal)
-      .allows ?? []) {
-      const { org, project } = scope
-      if (org !== undefined)
-        scopes.set(`${org}/${project ?? ''}`, { org, ...(project && { project }) })
-    }
+    const grants = this.#policy.snapshot?.grantsByOrg(admittedCaller(call).principal)
     const isAllowed = (scope: Scope): boolean =>
       this.allows(call, { action, resource: { ...resource, ...scope } })
     // Any org can bind roles to the caller. Each has its own limit, so that its rules cannot use up the steps of the others.
-    return [...Map.groupBy(scopes.values(), ({ org }) => org).values()].flatMap((ofOrg) =>
+    return (grants?.tenantScopes ?? []).flatMap((ofOrg) =>
       withinSteps(
         MAX_STEPS_PER_ORG,
         () => ofOrg.filter(isAllowed),
         () => [],
       ),
     )
+  }
+
+  /**
+   * Returns a scope in which `required` is allowed, if there is one. A call can need a scope for each of thousands of leases, and a
+   * search evaluates the rules of every org that has bound a role to the caller. So the scope that was found last is tried first.
+   */
+  #anyScopeOf(call: InterceptedCall, required: RequiredAccess): Scope | undefined {
+    const { action, resource } = required
+    const last = this.#lastScopes.get(call)
+    if (last && this.allows(call, { action, resource: { ...resource, ...last } })) return last
+    const [found] = this.scopesOf(call, required)
+    if (found !== undefined) this.#lastScopes.set(call, found)
+    return found
   }
 
   /** Catches expiry and a stale policy. */
@@ -265,7 +273,7 @@ export class IamGate implements Gate, Authorizer {
     const { principal, ceiling } = admittedCaller(call)
     const { action, inAnyScope } = required
     const resource = inAnyScope
-      ? { ...required.resource, ...this.scopesOf(call, required)[0] }
+      ? { ...required.resource, ...this.#anyScopeOf(call, required) }
       : required.resource
     return {
       principal,

@@ -3,7 +3,6 @@
  */
 
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
-import type { RandomBytes } from '../../base/ports.ts'
 import { BUILT_IN_RECORDS } from '../../core/iam/policy/built-in-roles.ts'
 import type { Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
@@ -28,8 +27,8 @@ import {
   parseOperation,
   statusOf,
 } from './handler-support.ts'
+import { type ReauthorizeDeps, reauthorize } from './reauthorize.ts'
 import { accessForOperation } from './rules.ts'
-import type { PolicyCache } from './state/policy-cache.ts'
 import { encodeRecord } from './state/policy-rows.ts'
 
 /** A page of a list ends with the record that reaches this size. */
@@ -37,10 +36,10 @@ const PAGE_BYTES = 256 * 1024
 const MAX_REASON_LENGTH = 1_000
 
 export function adminService(
-  policy: PolicyCache,
+  deps: ReauthorizeDeps,
   audit: GateAudit | undefined,
-  randomBytes: RandomBytes,
 ): readonly Method[] {
+  const { policy } = deps
   return service(IamAdminDefinition, {
     async get({ kind, id }) {
       if (!isRecordKind(kind)) return invalid('kind', `unknown record kind ${JSON.stringify(kind)}`)
@@ -101,16 +100,17 @@ export function adminService(
         if (reason.length > MAX_REASON_LENGTH)
           return invalid('reason', `must be at most ${MAX_REASON_LENGTH} characters`)
         const parsed = mapField('operations', operations, (each) =>
-          parseOperation(each, randomBytes),
+          parseOperation(each, deps.tokens.randomBytes),
         )
+        const required = operations.flatMap(accessForOperation)
         const outcome = await policy.change({
           operations: parsed,
           auditInfo: changeAuditInfo(request, parsed, call),
           author: grantorOf(call),
+          reauthorize: () => reauthorize(call, required, deps),
         })
         if (!outcome.ok) {
-          const access = operations.flatMap(accessForOperation)[outcome.operation ?? 0]
-          auditRefusal(audit, call, access, outcome.problem)
+          auditRefusal(audit, call, required[outcome.operation ?? 0], outcome.problem)
           return changeErrorStatus(outcome)
         }
         const records = outcome.draft.changes.flatMap(({ after }) =>

@@ -2,7 +2,7 @@
 
 import type { RandomBytes } from '../../base/ports.ts'
 import { decide } from '../../core/iam/decide.ts'
-import { isKnownTo } from '../../core/iam/disclosure.ts'
+import { knownTo } from '../../core/iam/disclosure.ts'
 import { explain } from '../../core/iam/explain.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 import { Tenancy } from '../../core/iam/policy/tenancy.ts'
@@ -165,8 +165,8 @@ export function authzService(
         const target = parseTarget(request.resource, policy)
         const parser = new RequestParser(call, snapshot, policy, audit)
         if (!isSelf(principal, call) && !parser.mayQuery(target)) return QUERY_DENIED
-        const [isTrusted, nowMs] = [parser.isTrusted(target), call.clock.wallMs()]
-        const isShown = (rule: string) => isTrusted || isKnownTo(snapshot, principal, rule, nowMs)
+        const nowMs = call.clock.wallMs()
+        const isShown = parser.isTrusted(target) ? undefined : knownTo(snapshot, principal, nowMs)
         const result = whatCan(snapshot, principal, target.resource, nowMs, page, isShown)
         return {
           held: result.held.map(wireHeldPermission),
@@ -188,7 +188,10 @@ export function authzService(
         const targets = operations.flatMap(accessForOperation)
         const required = targets.length > 0 ? targets : [{ resource: SYSTEM_RESOURCE }]
         const parser = new RequestParser(call, current, policy, audit)
-        if (!required.every((target) => parser.mayQuery(target))) return QUERY_DENIED
+        const refusal = answerBatch('operations', () =>
+          required.every((target) => parser.mayQuery(target)) ? undefined : QUERY_DENIED,
+        )
+        if (refusal !== undefined) return refusal
         const validated = policy.validate(
           mapField('operations', operations, (each) => parseOperation(each, randomBytes)),
           grantorOf(call),

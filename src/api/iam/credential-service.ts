@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { failure, type Outcome, success } from '../../core/iam/outcome.ts'
+import { type Outcome, success } from '../../core/iam/outcome.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import {
   checkHasCredentials,
@@ -33,6 +33,7 @@ import type { GateAudit } from '../access/audit-records.ts'
 import { type Caller, callerOf } from '../access/gate.ts'
 import { onSystem, type RequiredAccess } from '../access/rule.ts'
 import { auditInfoOf, auditRefusal, catchInvalidField, statusOf } from './handler-support.ts'
+import { reauthorize } from './reauthorize.ts'
 import { onPrincipal } from './rules.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import type { TokenComponents } from './tokens/components.ts'
@@ -44,8 +45,6 @@ interface Deps {
   /** Undefined with `access: open`. */
   readonly audit: GateAudit | undefined
 }
-
-const ENDED_CREDENTIAL = failure('denied', 'the credential you use has expired or was revoked')
 
 function parsePrincipalField(text: string): PrincipalRef {
   const principal = parseSubject(text)
@@ -180,6 +179,9 @@ export function credentialService(
     },
 
     async deleteIssuer({ id }, call) {
+      const required = onSystem('iam:issuer:delete')({ id })
+      const checked = await checkCaller(call, deps, required, () => success(undefined))
+      if (!checked.ok) return statusOf(checked.problem)
       return toEmptyResponse(
         await issuers.remove(id, auditInfoOf('iam:issuer:delete', `issuer/${id}`, call)),
       )
@@ -222,13 +224,13 @@ function presentedBy(caller: Caller, credentials: Credentials): PresentedCredent
 }
 
 /**
- * Runs a check of the caller against the newest policy, and audits a denial under `access`. With `access: open` there is no
+ * Runs a check of the caller against the newest policy, and audits a denial under `required`. With `access: open` there is no
  * caller to check.
  */
 async function checkCaller(
   call: Call,
   { tokens, policy, audit }: Deps,
-  [access]: readonly RequiredAccess[],
+  required: readonly RequiredAccess[],
   check: (records: RecordSource, grantor: Grantor & Caller) => Outcome<undefined>,
 ): Promise<Outcome<undefined>> {
   const refreshed = await policy.newest()
@@ -241,10 +243,8 @@ async function checkCaller(
     nowMs: call.clock.wallMs(),
     sourceIp: call.peer.address,
   }
-  // The gate may have used older records. A thief could otherwise trade a revoked key for one that the revocation misses.
-  const checked = tokens.authenticator.hasEnded(call, caller)
-    ? ENDED_CREDENTIAL
-    : check(records, { ...caller, ...context })
-  if (!checked.ok) auditRefusal(audit, call, access, checked.problem)
+  const authorized = reauthorize(call, required, { policy, tokens })
+  const checked = authorized.ok ? check(records, { ...caller, ...context }) : authorized
+  if (!checked.ok) auditRefusal(audit, call, required[0], checked.problem)
   return checked
 }

@@ -25,7 +25,7 @@ export interface IamDeps {
 
 export const iamServices = (deps: IamDeps): readonly (readonly Method[])[] => [
   authzService(deps.policy, deps.audit, deps.tokens.randomBytes),
-  adminService(deps.policy, deps.audit, deps.tokens.randomBytes),
+  adminService(deps, deps.audit),
   tokenService(deps.tokens),
   credentialService(deps.tokens, deps.policy, deps.audit),
   ...(deps.audit === undefined ? [] : [auditService(deps.audit)]),

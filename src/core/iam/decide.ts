@@ -58,8 +58,9 @@ export function decide(
 const mustDecide = (snapshot: Snapshot, { principal, action }: AuthorizationRequest): boolean =>
   isIamAction(action) &&
   snapshot
-    .grantsAround(principal, undefined)
-    .allows.some(({ binding }) => isLastingAdministration(binding))
+    .grantsByOrg(principal)
+    .within(undefined, 'allow')
+    .some(({ binding }) => isLastingAdministration(binding))
 
 function evaluate(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   const { table, revision } = snapshot

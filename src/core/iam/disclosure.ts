@@ -4,26 +4,36 @@
  */
 
 import { compileCached } from './decide.ts'
-import { areNested } from './policy/escalation.ts'
 import { scopeOfId } from './policy/records.ts'
 import { highestAllow } from './restrictions.ts'
 import type { Snapshot } from './snapshot.ts'
-import { MAX_DECISION_STEPS, withinSteps } from './step-limit.ts'
+import { chargeCallForListing, MAX_DECISION_STEPS, withinSteps } from './step-limit.ts'
 import type { AuthorizationRequest, Decision, PrincipalRef } from './types.ts'
 
-/** Whether a binding or guardrail belongs to the system, or to a tenant in which the principal has a role. */
-export function isKnownTo(
+/** Returns a test for whether a binding or guardrail belongs to the system, or to a tenant in which the principal has a role. */
+export function knownTo(
   snapshot: Snapshot,
   principal: PrincipalRef,
-  rule: string,
   nowMs: number,
-): boolean {
-  const place = scopeOfId(rule)
-  if (place.org === undefined) return true
-  const allows = snapshot
-    .grantsAround(principal, place.org)
-    .allows.filter((grant) => !grant.isExpired(nowMs))
-  return allows.some(({ scope }) => scope.org === place.org && areNested(scope, place))
+): (rule: string) => boolean {
+  const grants = snapshot.grantsByOrg(principal)
+  /** The projects in which the principal has a role, by org. Undefined stands for the whole org. */
+  const projectsByOrg = new Map<string, ReadonlySet<string | undefined>>()
+  const projectsIn = (org: string): ReadonlySet<string | undefined> => {
+    const allows = grants.within(org, 'allow')
+    chargeCallForListing(allows.length)
+    const live = allows.filter((grant) => !grant.isExpired(nowMs))
+    return new Set(live.map(({ scope }) => scope.project))
+  }
+  return (rule) => {
+    const { org, project } = scopeOfId(rule)
+    if (org === undefined) return true
+    const projects = projectsByOrg.get(org) ?? projectsIn(org)
+    projectsByOrg.set(org, projects)
+    return project === undefined
+      ? projects.size > 0
+      : projects.has(project) || projects.has(undefined)
+  }
 }
 
 /** Whether a decision names a restriction, or may have spent its steps on one. */
@@ -41,7 +51,7 @@ export function disclose(
   if (ceiling && !compileCached(ceiling).matches(request, false)) return snapshot.tokenCeiling
   const isUnbound = () => highestAllow(snapshot, request) === undefined
   if (withinSteps(MAX_DECISION_STEPS, isUnbound, () => false)) return snapshot.noPermission
-  if (decision.rule === undefined || isKnownTo(snapshot, principal, decision.rule, context.nowMs))
+  if (decision.rule === undefined || knownTo(snapshot, principal, context.nowMs)(decision.rule))
     return decision
   return { ...decision, rule: undefined, role: undefined }
 }

@@ -84,6 +84,8 @@ function explainDecision(
     ...considerCeiling(request),
     ...grantsAbove(allows, request.resource).map((grant) => considerGrant(grant, request)),
   ]
+  // Many bindings can share one large role, so the answer could otherwise be far larger than the policy.
+  for (const rule of considered) charge(JSON.stringify(rule).length)
   const changes = [
     ...suggestChanges(decision, considered, request),
     ...describeAllowedSubranges(snapshot, request),

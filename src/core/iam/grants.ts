@@ -102,7 +102,8 @@ export class GrantTable {
       if (found > hash) return undefined
       if (found < hash) continue
       const grant = grants[low] as Grant
-      if (grant.matches(request) && isInScope(request.resource, grant.scope)) return grant
+      // The scope comes first. A tenant can choose one whose hash collides, and its costly rule would then use up the steps of other tenants' requests.
+      if (isInScope(request.resource, grant.scope) && grant.matches(request)) return grant
     }
     return undefined
   }
@@ -134,18 +135,37 @@ export interface EffectiveGrants {
  * A request about another org's resource must not have to go through those grants.
  */
 export class GrantsByOrg {
-  readonly #byOrg: ReadonlyMap<string | undefined, readonly Grant[]>
+  readonly #byOrg: Readonly<Record<Effect, ReadonlyMap<string | undefined, readonly Grant[]>>>
+  #tenantScopes: readonly (readonly Scope[])[] | undefined
 
   constructor({ allows, denies }: EffectiveGrants) {
-    this.#byOrg = Map.groupBy([...allows, ...denies], ({ scope }) => scope.org)
+    const byOrg = (grants: readonly Grant[]) => Map.groupBy(grants, ({ scope }) => scope.org)
+    this.#byOrg = { allow: byOrg(allows), deny: byOrg(denies) }
+  }
+
+  /** The orgs and projects in which the principal has an allow, with one list for each org. */
+  get tenantScopes(): readonly (readonly Scope[])[] {
+    this.#tenantScopes ??= [...this.#byOrg.allow].flatMap(([org, allows]) => {
+      if (org === undefined) return []
+      const projects = [...new Set(allows.map(({ scope }) => scope.project))]
+      return [projects.map((project) => ({ org, ...(project && { project }) }))]
+    })
+    return this.#tenantScopes
+  }
+
+  get hasTenantDenies(): boolean {
+    return this.#byOrg.deny.keys().some((org) => org !== undefined)
+  }
+
+  /** Returns the grants within `org`, or those at the system if `org` is undefined. */
+  within(org: string | undefined, effect: Effect): readonly Grant[] {
+    return this.#byOrg[effect].get(org) ?? NO_GRANTS
   }
 
   /** Returns the grants at the system, and those within `org`. */
-  around(org: string | undefined): EffectiveGrants {
-    const orgs = org === undefined ? [undefined] : [undefined, org]
-    const grants = orgs.flatMap((each) => this.#byOrg.get(each) ?? NO_GRANTS)
-    chargeCallForListing(grants.length)
-    return byEffect(grants)
+  around(org: string | undefined, effect: Effect): readonly Grant[] {
+    const atSystem = this.within(undefined, effect)
+    return org === undefined ? atSystem : atSystem.concat(this.within(org, effect))
   }
 }
 

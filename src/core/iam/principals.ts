@@ -47,19 +47,30 @@ export class PrincipalIndex {
     return new PrincipalIndex({ ids: own, refs: refs.slice() }, this.#groups, this.#members)
   }
 
-  /** Replaces a group's members, before the index is in use. Returns those that joined or left. */
-  setMembers({ id, members }: Group): readonly number[] {
-    const group = this.intern({ kind: 'group', id })
-    const before = new Set(this.#members[group])
-    const after = new Set(members.map((member) => this.intern(member)))
-    const left = [...before].filter((member) => !after.has(member))
-    const joined = [...after].filter((member) => !before.has(member))
-    for (const member of left) {
-      this.#groups[member] = this.#groupsOf(member).filter((each) => each !== group)
+  /**
+   * Replaces the members of these groups, before the index is in use. Returns the principals that joined or left a group.
+   * It copies each principal's list of groups only once, because that list can have thousands of entries.
+   */
+  setMembers(groups: readonly Group[]): readonly number[] {
+    const moves = new Map<number, { readonly left: Set<number>; readonly joined: number[] }>()
+    const movesOf = (member: number) => {
+      const found = moves.get(member) ?? { left: new Set<number>(), joined: [] }
+      moves.set(member, found)
+      return found
     }
-    for (const member of joined) this.#groups[member] = [...this.#groupsOf(member), group]
-    this.#members[group] = [...after]
-    return [...left, ...joined]
+    for (const { id, members } of groups) {
+      const group = this.intern({ kind: 'group', id })
+      const before = new Set(this.#members[group])
+      const after = new Set(members.map((member) => this.intern(member)))
+      for (const member of before) if (!after.has(member)) movesOf(member).left.add(group)
+      for (const member of after) if (!before.has(member)) movesOf(member).joined.push(group)
+      this.#members[group] = [...after]
+    }
+    for (const [member, { left, joined }] of moves) {
+      const kept = (this.#groups[member] ?? NONE).filter((group) => !left.has(group))
+      this.#groups[member] = kept.concat(joined)
+    }
+    return [...moves.keys()]
   }
 
   intern(ref: PrincipalRef): number {
@@ -83,30 +94,25 @@ export class PrincipalIndex {
 
   /** The principal, followed by all groups that contain it. */
   withGroups(number: number): readonly number[] {
-    return reachable(number, this.#groups)
+    return this.#groups[number]?.length ? reachable([number], this.#groups) : [number]
   }
 
-  /** The group, followed by all of its transitive members. */
-  withMembers(number: number): readonly number[] {
-    return reachable(number, this.#members)
-  }
-
-  #groupsOf(member: number): readonly number[] {
-    return this.#groups[member] ?? NONE
+  /** The principals, followed by the transitive members of those that are groups. */
+  withMembers(numbers: readonly number[]): readonly number[] {
+    return reachable(numbers, this.#members)
   }
 }
 
 export function indexGroups(groups: readonly Group[]): PrincipalIndex {
   const principals = new PrincipalIndex()
-  for (const group of groups) principals.setMembers(group)
+  principals.setMembers(groups)
   return principals
 }
 
 /** Breadth-first search. */
-function reachable(from: number, edges: Edges): readonly number[] {
-  if (!edges[from]?.length) return [from]
-  const seen = new Set([from])
-  let layer = [from]
+function reachable(from: readonly number[], edges: Edges): readonly number[] {
+  const seen = new Set(from)
+  let layer = [...seen]
   for (let depth = 0; depth < MAX_GROUP_DEPTH && layer.length > 0; depth++) {
     const next: number[] = []
     for (const each of layer) {

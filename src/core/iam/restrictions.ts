@@ -12,7 +12,7 @@ import type { CompiledGuardrail, Grant } from './rules.ts'
 import { isInScope } from './scope-hash.ts'
 import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
-import { chargeCallForListing } from './step-limit.ts'
+import { chargeCallForListing, chargeForListing } from './step-limit.ts'
 import type {
   AuthorizationRequest,
   Binding,
@@ -26,6 +26,8 @@ import type {
 export type Restriction = Binding | Guardrail
 
 const BREAK_GLASS = -1
+/** The administrative levels, from the highest down. */
+export const LEVELS = [BREAK_GLASS, 0, 1, 2] as const
 const OWNERS = ['system', 'org'] as const
 
 export const levelOf = ({ org, project }: Scope): number =>
@@ -44,16 +46,13 @@ export function ownershipFor(level: number, scope: Scope): Ownership {
 }
 
 /** Returns the grant of the highest level (lowest number) that allows a request. It evaluates no grant of a lower level than that. */
-export const highestAllow = (
-  snapshot: Snapshot,
-  request: AuthorizationRequest,
-): Grant | undefined =>
-  grantsAbove(
-    snapshot.grantsAround(request.principal, request.resource.org).allows,
-    request.resource,
-  )
+export function highestAllow(snapshot: Snapshot, request: AuthorizationRequest): Grant | undefined {
+  const allows = snapshot.grantsByOrg(request.principal).around(request.resource.org, 'allow')
+  chargeCallForListing(allows.length)
+  return grantsAbove(allows, request.resource)
     .toSorted((a, b) => grantLevel(a.binding) - grantLevel(b.binding))
     .find((grant) => grant.matches(request))
+}
 
 /** The highest level among the bindings that allow a request; `Infinity` if none does. */
 export function allowingLevel(snapshot: Snapshot, request: AuthorizationRequest): number {
@@ -88,17 +87,15 @@ export const applicableGuardrails = (
 ): ApplicableRule<CompiledGuardrail>[] =>
   withoutExempt(guardrailsAt(snapshot, request), (rule) => rule.guardrail, snapshot, request)
 
-export function applicableDenies(
+export const applicableDenies = (
   snapshot: Snapshot,
   request: AuthorizationRequest,
-): ApplicableRule<Grant>[] {
-  const { principal, resource } = request
-  const maySpanOrgs = resource.end !== undefined && resource.org === undefined
-  const { denies } = maySpanOrgs
-    ? snapshot.grantsOf(principal)
-    : snapshot.grantsAround(principal, resource.org)
-  return withoutExempt(deniesAt(denies, request), (rule) => rule.binding, snapshot, request)
-}
+): ApplicableRule<Grant>[] =>
+  withoutExempt(deniesAt(snapshot, request), (rule) => rule.binding, snapshot, request)
+
+/** Returns the function that counts the rules listed for a request. Those that an IAM action is exempt from must not use up its steps. */
+const listingCounterFor = ({ action }: AuthorizationRequest): ((rules: number) => void) =>
+  isIamAction(action) ? chargeCallForListing : chargeForListing
 
 function withoutExempt<Rule>(
   rules: ApplicableRule<Rule>[],
@@ -106,7 +103,6 @@ function withoutExempt<Rule>(
   snapshot: Snapshot,
   request: AuthorizationRequest,
 ): ApplicableRule<Rule>[] {
-  chargeCallForListing(rules.length)
   if (rules.length === 0 || !isIamAction(request.action)) return rules
   const level = allowingLevel(snapshot, request)
   return rules.filter(({ rule }) => !isExempt(recordOf(rule), request.action, level))
@@ -116,44 +112,43 @@ function guardrailsAt(
   { guardrailTree }: Snapshot,
   request: AuthorizationRequest,
 ): ApplicableRule<CompiledGuardrail>[] {
+  const count = listingCounterFor(request)
   const path: ScopeNode[] = []
-  const onPath = (
-    target: AuthorizationRequest,
-    from: number,
-  ): ApplicableRule<CompiledGuardrail>[] => {
-    guardrailTree.path(target.resource, path)
-    return path
-      .slice(from)
-      .flatMap(({ guardrails }) => guardrails)
-      .map((rule) => ({ rule, request: narrowToScope(target, rule.guardrail.scope) }))
+  const onPath = (target: AuthorizationRequest, from: number) => {
+    guardrailTree.path(target.resource, path, count)
+    return path.slice(from).flatMap(({ guardrails }) => {
+      count(guardrails.length)
+      return guardrails.map((rule) => ({
+        rule,
+        request: narrowToScope(target, rule.guardrail.scope),
+      }))
+    })
   }
   const found = onPath(request, 0)
   if (guardrailTree.system.isLeaf) return found
-  for (const resource of request.subranges?.() ?? []) {
-    guardrailTree.path(resource, path)
-    // System guardrails were already matched against the entire range.
-    if (path.length > 1) found.push(...onPath({ ...request, resource }, 1))
-  }
-  return found
+  // A subrange skips the system's guardrails, which are matched against the entire range.
+  return found.concat(subrangeRequests(request).flatMap((subrange) => onPath(subrange, 1)))
 }
 
-function deniesAt(
-  denies: readonly Grant[],
-  request: AuthorizationRequest,
-): ApplicableRule<Grant>[] {
-  if (denies.length === 0) return []
+function deniesAt(snapshot: Snapshot, request: AuthorizationRequest): ApplicableRule<Grant>[] {
+  const count = listingCounterFor(request)
+  const grants = snapshot.grantsByOrg(request.principal)
+  const denies = grants.around(request.resource.org, 'deny')
   if (request.resource.end === undefined) {
+    count(denies.length)
     return grantsAbove(denies, request.resource).map((rule) => ({ rule, request }))
   }
-  const subranges = subrangeRequests(request)
-  chargeCallForListing(denies.length * subranges.length)
-  return denies.flatMap((rule) => {
-    const { scope } = rule.binding
-    const target = isInScope(request.resource, scope) ? [request] : [request, ...subranges]
-    return target
-      .filter(({ resource }) => intersectsScope(scope, resource))
-      .map((each) => ({ rule, request: narrowToScope(each, scope) }))
-  })
+  const inRange = (rules: readonly Grant[], target: AuthorizationRequest) => {
+    count(rules.length)
+    return rules
+      .filter(({ scope }) => intersectsScope(scope, target.resource))
+      .map((rule) => ({ rule, request: narrowToScope(target, rule.scope) }))
+  }
+  const found = inRange(denies, request)
+  if (!grants.hasTenantDenies) return found
+  const inSubrange = (subrange: AuthorizationRequest) =>
+    inRange(grants.within(subrange.resource.org, 'deny'), subrange)
+  return found.concat(subrangeRequests(request).flatMap(inSubrange))
 }
 
 const subrangeRequests = (request: AuthorizationRequest): AuthorizationRequest[] =>

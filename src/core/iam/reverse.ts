@@ -6,7 +6,7 @@
 
 import { decide } from './decide.ts'
 import { depthOf, MAX_SCOPE_DEPTH } from './grants.ts'
-import type { Grant } from './rules.ts'
+import { type Grant, MAX_PERMISSIONS } from './rules.ts'
 import { isInScope } from './scope-hash.ts'
 import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -25,6 +25,8 @@ import type {
 /** A decision about a range counts once more for every `SUBRANGES_PER_DECISION` subranges. */
 const MAX_DECISIONS_PER_PAGE = 10_000
 const SUBRANGES_PER_DECISION = 100
+/** A page of permissions ends with the one that brings its JSON text to this length. */
+const MAX_PAGE_LENGTH = 256 * 1024
 
 export interface Page {
   /** The previous page's `next`. */
@@ -97,7 +99,7 @@ export interface HeldPermission {
 }
 
 export interface WhatCan {
-  /** May exceed the limit, because a binding is never split across pages. */
+  /** Has fewer entries than the limit if they are large. */
   readonly held: readonly HeldPermission[]
   /** The guardrails that apply at the resource. */
   readonly guardrails: readonly string[]
@@ -125,17 +127,27 @@ export function whatCan(
   const grants = [...denies.filter(({ binding }) => isShown(binding.id)), ...allows]
     .filter((grant) => isInScope(resource, grant.scope) && !grant.isExpired(nowMs))
     .map((grant) => ({ grant, rank: rankOf(grant) }))
-    .filter(({ rank }) => rank > after)
+    .filter(({ rank }) => positionOf(rank, MAX_PERMISSIONS) > after)
     .sort((a, b) => (a.rank < b.rank ? -1 : 1))
   const held: HeldPermission[] = []
+  let length = 0
   let next = after
   for (const { grant, rank } of grants) {
-    if (held.length >= limit) return { held, guardrails, next }
-    held.push(...permissionsOf(grant))
-    next = rank
+    for (const [index, permission] of permissionsOf(grant).entries()) {
+      const position = positionOf(rank, index)
+      if (position <= after) continue
+      if (held.length >= limit || length >= MAX_PAGE_LENGTH) return { held, guardrails, next }
+      held.push(permission)
+      length += JSON.stringify(permission).length
+      next = position
+    }
   }
   return { held, guardrails, next: undefined }
 }
+
+/** A space sorts before every character of an ID, so positions are in the order of their ranks. */
+const positionOf = (rank: string, index: number): string =>
+  `${rank} ${String(index).padStart(4, '0')}`
 
 const rankOf = ({ denies, scope, binding }: Grant): string =>
   `${denies ? 0 : 1}${MAX_SCOPE_DEPTH - depthOf(scope)}${binding.id}`

@@ -14,7 +14,7 @@ import type {
   Scope,
 } from './types.ts'
 
-const MAX_PERMISSIONS = 1_000
+export const MAX_PERMISSIONS = 1_000
 const MAX_PATTERNS = 1_000
 const STEPS_TO_PARSE_PATTERNS = 20
 /** Clients choose the actions, so the cache must be bounded. */
@@ -170,6 +170,7 @@ export class Grant {
 
   /** If a condition is unknown, a deny matches and an allow does not. */
   matches(request: AuthorizationRequest): boolean {
+    charge(1)
     if (this.isExpired(request.context.nowMs)) return false
     const matchUnknown = this.denies
     return (

@@ -1,6 +1,7 @@
 /** Indexes guardrails by the scope hierarchy: system, org, project and resource. */
 
-import { isBefore, MalformedPolicy } from './pattern.ts'
+import { OrderedMap } from '../../base/ordered-map.ts'
+import { MalformedPolicy } from './pattern.ts'
 import { parseId } from './resource-id.ts'
 import type { CompiledGuardrail } from './rules.ts'
 import type { ResourceRef, Scope } from './types.ts'
@@ -8,7 +9,7 @@ import type { ResourceRef, Scope } from './types.ts'
 export class ScopeNode {
   readonly guardrails: CompiledGuardrail[] = []
   readonly #children = new Map<string, ScopeNode>()
-  readonly #resources = new Map<string, Map<string, ScopeNode>>()
+  readonly #resources = new Map<string, OrderedMap<ScopeNode>>()
 
   child(name: string): ScopeNode | undefined {
     return this.#children.get(name)
@@ -22,10 +23,12 @@ export class ScopeNode {
     return this.#children.size === 0 && this.#resources.size === 0
   }
 
-  /** The nodes of single resources inside a range. */
-  resourcesIn({ kind, id: from, end = '' }: ResourceRef): readonly ScopeNode[] {
-    const nodesById = [...(this.#resources.get(kind) ?? [])]
-    return nodesById.flatMap(([id, node]) => (from <= id && isBefore(id, end) ? [node] : []))
+  /** Visits the nodes of the single resources inside a range. */
+  visitResourcesIn({ kind, id, end }: ResourceRef, visit: (node: ScopeNode) => void): void {
+    this.#resources.get(kind)?.walk(id, end || undefined, (_, node) => {
+      visit(node)
+      return true
+    })
   }
 
   ensureChild(name: string): ScopeNode {
@@ -36,7 +39,7 @@ export class ScopeNode {
 
   ensureResource({ kind, id: text }: NonNullable<Scope['resource']>): ScopeNode {
     const id = parseId(kind, text)
-    const nodesById = this.#resources.get(kind) ?? new Map<string, ScopeNode>()
+    const nodesById = this.#resources.get(kind) ?? new OrderedMap<ScopeNode>()
     this.#resources.set(kind, nodesById)
     const node = nodesById.get(id) ?? new ScopeNode()
     nodesById.set(id, node)
@@ -66,8 +69,11 @@ export class ScopeTree {
     return resource === undefined ? node : node.ensureResource(resource)
   }
 
-  /** Writes the existing nodes from the system down to the resource into `into`. */
-  path(resource: ResourceRef, into: ScopeNode[]): void {
+  /**
+   * Writes the existing nodes from the system down to the resource into `into`. A range can contain any number of nodes, so
+   * `count` is called for each of those.
+   */
+  path(resource: ResourceRef, into: ScopeNode[], count?: (nodes: number) => void): void {
     into.length = 0
     into.push(this.system)
     let node = this.system
@@ -85,7 +91,10 @@ export class ScopeTree {
       }
     }
     if (resource.end !== undefined) {
-      into.push(...node.resourcesIn(resource))
+      node.visitResourcesIn(resource, (inside) => {
+        count?.(1)
+        into.push(inside)
+      })
       return
     }
     const leaf = node.resource(resource)

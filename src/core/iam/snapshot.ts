@@ -101,7 +101,7 @@ export class Snapshot {
     if (delta === undefined) return new Snapshot({ revision }, this.#compiled)
     const before = this.#compiled
     const principals = delta.groups.length === 0 ? before.principals : before.principals.copy()
-    const moved = delta.groups.flatMap((group) => principals.setMembers(group))
+    const moved = principals.setMembers(delta.groups)
     const roles = delta.roles.size === 0 ? before.roles : rolesAfter(before.roles, delta.roles)
     const guardrailTree =
       delta.guardrails === undefined ? before.guardrailTree : buildGuardrailTree(delta.guardrails)
@@ -123,8 +123,7 @@ export class Snapshot {
     compileBindings(delta.added, { principals, roles }, dangling, (number, grant) =>
       directGrants(number).push(grant),
     )
-    const withMembers = (principal: number) => principals.withMembers(principal)
-    const affected = [...changed.keys(), ...moved].flatMap(withMembers)
+    const affected = principals.withMembers([...changed.keys(), ...moved])
     const grantIndex = before.index.withGrants(changed, affected)
     return new Snapshot(
       { revision },
@@ -144,12 +143,12 @@ export class Snapshot {
     )
   }
 
-  /** Returns those grants of the principal that are at the system or within `org`. For the many decisions of one call, it finds the groups only once. */
-  grantsAround(principal: PrincipalRef, org: string | undefined): EffectiveGrants {
+  /** Returns the principal's grants by org. For the many decisions of one call, it finds the groups only once. */
+  grantsByOrg(principal: PrincipalRef): GrantsByOrg {
     const number = this.principals.find(principal)
     if (this.#lastGrants === undefined || this.#lastGrants.number !== number)
       this.#lastGrants = { number, grants: new GrantsByOrg(this.grantsOf(principal)) }
-    return this.#lastGrants.grants.around(org)
+    return this.#lastGrants.grants
   }
 
   /** The offset of the principal's rows in `table`. */
@@ -159,12 +158,8 @@ export class Snapshot {
   }
 
   /** The principals bound at the resource or above it, directly or through a group. */
-  principalsBoundAt(resource: ResourceRef): ReadonlySet<number> {
-    const affected = new Set<number>()
-    for (const principal of this.#compiled.index.grantedAbove(resource)) {
-      for (const each of this.principals.withMembers(principal)) affected.add(each)
-    }
-    return affected
+  principalsBoundAt(resource: ResourceRef): readonly number[] {
+    return this.principals.withMembers(this.#compiled.index.grantedAbove(resource))
   }
 }
 
@@ -201,11 +196,16 @@ function rolesAfter(
   return roles
 }
 
+/** Each change of a guardrail builds the tree again. Without this cache, it would also parse the patterns of all other guardrails. */
+const compiledGuardrails = new WeakMap<Guardrail, CompiledGuardrail>()
+
 function buildGuardrailTree(guardrails: readonly Guardrail[]): ScopeTree {
   const guardrailTree = new ScopeTree()
   for (const guardrail of guardrails) {
     withRecordName(`guardrail ${guardrail.id}`, () => {
-      guardrailTree.ensure(guardrail.scope).guardrails.push(new CompiledGuardrail(guardrail))
+      const compiled = compiledGuardrails.get(guardrail) ?? new CompiledGuardrail(guardrail)
+      compiledGuardrails.set(guardrail, compiled)
+      guardrailTree.ensure(guardrail.scope).guardrails.push(compiled)
     })
   }
   return guardrailTree

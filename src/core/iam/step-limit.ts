@@ -9,8 +9,6 @@
  * The counters can be global, because an evaluation is synchronous.
  */
 
-import { unreachable } from '../../base/assert.ts'
-
 /** An ordinary decision takes a few dozen steps. This many take a few milliseconds. */
 export const MAX_DECISION_STEPS = 200_000
 /** This many steps take about a tenth of a second. */
@@ -25,12 +23,22 @@ class TooManySteps extends Error {}
 let stepsLeft = Number.POSITIVE_INFINITY
 /** The steps that only the limits around the innermost one have to pay. */
 let outerSteps = 0
+/** The sum of all charges so far. */
+let chargedSteps = 0
 
 /** Counts steps. If they exceed the innermost limit, this ends its evaluation with an exception. */
 export function charge(steps: number): void {
+  chargedSteps += steps
+  spend(steps)
+}
+
+function spend(steps: number): void {
   stepsLeft -= steps
   if (stepsLeft < 0) throw new TooManySteps()
 }
+
+/** Counts the listing of rules that a decision will evaluate. */
+export const chargeForListing = (rules: number): void => charge(rules * STEPS_PER_LISTED_RULE)
 
 /**
  * Counts the listing of rules towards the call, but not towards the decision. Such lists are partly cached, and they include rules
@@ -63,7 +71,7 @@ export function withoutLimit<T>(evaluate: () => T): T {
 export function withinSteps<T>(limit: number, evaluate: () => T, onTooMany: () => T): T {
   const unpaid = outerSteps
   outerSteps = 0
-  charge(unpaid)
+  spend(unpaid)
   const outerLeft = stepsLeft
   stepsLeft = limit
   try {
@@ -77,12 +85,9 @@ export function withinSteps<T>(limit: number, evaluate: () => T, onTooMany: () =
   return onTooMany()
 }
 
-/** Returns the result of `evaluate` and the steps that it has taken. They still count towards the limits around it. */
+/** Returns the result of `evaluate` and the steps that it has taken, without those of `chargeCallForListing`. */
 export function countSteps<T>(evaluate: () => T): readonly [result: T, steps: number] {
-  const limit = Number.MAX_SAFE_INTEGER
-  return withinSteps(
-    limit,
-    () => [evaluate(), limit - stepsLeft] as const,
-    () => unreachable(limit as never),
-  )
+  const before = chargedSteps
+  const result = evaluate()
+  return [result, chargedSteps - before]
 }

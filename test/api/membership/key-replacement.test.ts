@@ -17,6 +17,7 @@ const ADA_CLIENT = {
   scope: '',
   session: undefined,
   expiresMs: Infinity,
+  epoch: 0,
   token: undefined,
 }
 

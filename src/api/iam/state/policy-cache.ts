@@ -41,6 +41,8 @@ export interface PolicyChange {
   readonly auditInfo: AdminAuditInfo
   /** The caller, who must hold every permission that the change grants. Undefined skips the check. */
   readonly author: ChangeAuthor | undefined
+  /** Fails if the author may no longer make the call. It runs on the state that the change is committed on. */
+  readonly reauthorize?: () => Outcome<undefined>
 }
 
 type Rejection = Extract<ChangeOutcome, { readonly ok: false }>
@@ -159,12 +161,15 @@ export class PolicyCache {
   }
 
   /** Returns `stale` if the cache lacks a committed change. */
-  async #commit({ operations, author, auditInfo }: PolicyChange): Promise<PolicyOutcome | 'stale'> {
+  async #commit(change: PolicyChange): Promise<PolicyOutcome | 'stale'> {
+    const { operations, author, auditInfo, reauthorize } = change
     let rejection: Rejection | undefined
     const committed = await this.store.change<Draft | 'stale'>([], (found) => {
       if (decodeHead(found.get(HEAD_KEY)?.value).changes !== this.poller.changes) {
         return success({ rows: [], value: 'stale' })
       }
+      const authorized = reauthorize?.()
+      if (authorized?.ok === false) return authorized
       const validated = this.validate(operations, author, auditInfo.atMs)
       if (!validated.ok) {
         rejection = validated

@@ -70,7 +70,8 @@ export class AuditedTokenService {
     const client = await ('secret' in credential
       ? clients.bySecret(credential.secret, credential.account)
       : clients.byAssertion(credential.assertion))
-    if (client.ok || client.problem.reason !== 'denied') return client
+    if (client.ok) return success({ ...client.value, sourceIp: this.#source || undefined })
+    if (client.problem.reason !== 'denied') return client
     const isLimited = failures.isLimited(this.#source, account, clock.monotonicMs())
     if (isLimited) meter.count('plasma_iam_logins_held_back_total')
     else failures.recordFailure(this.#source, account, clock.monotonicMs())

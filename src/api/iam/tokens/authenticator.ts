@@ -158,6 +158,7 @@ export class TokenAuthenticator implements Authenticator {
       credentialExpiresMs: streamEndMs(claims),
       credentialId: claims.act === undefined ? claims.sid : undefined,
       isDelegated: claims.act !== undefined,
+      epoch: claims.cuts?.[0] ?? 0,
       method: 'token',
     }
     if (this.#verified.size >= MAX_CACHED_TOKENS) this.#verified.clear()
@@ -181,11 +182,12 @@ export class TokenAuthenticator implements Authenticator {
     const { credentials, clock } = this.#deps
     const record = credentials.verifyApiKey(text, clock.wallMs())
     if (record === undefined) return undefined
-    const { principal, scope, expiresMs } = record
+    const { principal, scope, expiresMs, epoch } = record
     return memoize(this.#byRecord, record, () => ({
       principal,
       ceiling: ceilingOf(scope),
       expiresMs: expiresMs === 0 ? Number.POSITIVE_INFINITY : expiresMs,
+      epoch,
       method: 'api-key',
     }))
   }

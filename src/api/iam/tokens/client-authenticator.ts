@@ -56,7 +56,7 @@ async function verifyAssertion(
 const INVALID_CREDENTIAL = failure('denied', 'the credential is invalid, expired or revoked')
 
 export interface ClientAuthenticatorDeps
-  extends Pick<TokenDeps, 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy'> {
+  extends Pick<TokenDeps, 'cache' | 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy'> {
   readonly authenticator: TokenAuthenticator
   readonly credentials: Credentials
 }
@@ -78,9 +78,16 @@ export class ClientAuthenticator {
       return credentials.keyPair(kid, clock.wallMs())
     })
     if (signer === undefined) return this.#reject()
-    const { principal, scope, expiresMs } = signer.record
+    const { principal, scope, expiresMs, epoch } = signer.record
     const untilMs = expiresMs === 0 ? Number.POSITIVE_INFINITY : expiresMs
-    return success({ principal, scope, session: signer.id, expiresMs: untilMs, token: undefined })
+    return success({
+      principal,
+      scope,
+      session: signer.id,
+      expiresMs: untilMs,
+      epoch,
+      token: undefined,
+    })
   }
 
   /**
@@ -88,7 +95,7 @@ export class ClientAuthenticator {
    * or `ci`).
    */
   async bySecret(secret: string, id?: string): Promise<Outcome<OAuthClient>> {
-    const { authenticator, policy } = this.#deps
+    const { authenticator, cache, policy } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
     const caller = await authenticator.authenticateSecret(secret)
     if (caller instanceof Status) return this.#reject()
@@ -100,6 +107,7 @@ export class ClientAuthenticator {
       scope: formatScope(ceiling),
       session: parseApiKey(secret)?.id,
       expiresMs,
+      epoch: caller.epoch ?? cache.epochOf(subjectOf(principal)),
       token: looksLikeJwt(secret) ? secret : undefined,
       isDelegated,
     })

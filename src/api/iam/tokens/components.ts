@@ -2,14 +2,12 @@
 
 import type { Clock, Meter } from '../../../base/ports.ts'
 import { RECORD_DEFAULTS } from '../../../core/iam/audit/record.ts'
-import { decide } from '../../../core/iam/decide.ts'
-import { ACT_FOR, checkDelegation } from '../../../core/iam/policy/credentials.ts'
+import { mayDelegate } from '../../../core/iam/policy/credentials.ts'
+import { type Grantor, mayOnRecord } from '../../../core/iam/policy/escalation.ts'
 import { isActive } from '../../../core/iam/policy/record-source.ts'
-import { scopeOfId } from '../../../core/iam/policy/records.ts'
 import { FailedLogins } from '../../../core/iam/rate-limiter.ts'
 import { TokenCache } from '../../../core/iam/token/cache.ts'
 import { parseScope } from '../../../core/iam/token/scope.ts'
-import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { AuditClient } from '../state/audit-client.ts'
 import type { PolicyCache } from '../state/policy-cache.ts'
 import { TokenMinter, TokenVerifier } from './access-tokens.ts'
@@ -18,7 +16,7 @@ import { TokenAuthenticator } from './authenticator.ts'
 import type { Bootstrap } from './bootstrap.ts'
 import { ClientAuthenticator } from './client-authenticator.ts'
 import { Credentials } from './credentials.ts'
-import type { TokenDeps, TokenPolicy } from './deps.ts'
+import type { ScopedPrincipal, TokenDeps, TokenPolicy } from './deps.ts'
 import { Federation, Issuers } from './federation.ts'
 import { Keyring } from './keyring.ts'
 import { decodeTokenChange } from './records.ts'
@@ -59,8 +57,9 @@ export class TokenComponents {
     this.credentials = credentials
     this.revoker = revoker
     this.authenticator = new TokenAuthenticator({ ...deps, verifier, keyring, credentials })
-    const { isActive, isAllowed } = deps.policy
-    const lastKnown = { ...deps, policy: { isActive, isAllowed, isFresh: true, isCutOff: false } }
+    const { isActive, isAllowed, mayActFor } = deps.policy
+    const policy = { isActive, isAllowed, mayActFor, isFresh: true, isCutOff: false }
+    const lastKnown = { ...deps, policy }
     this.lastKnownAuthenticator = new TokenAuthenticator({
       ...lastKnown,
       verifier: new TokenVerifier(lastKnown, keyring),
@@ -139,28 +138,31 @@ const createTokenAuditor =
     return true
   }
 
-const tokenPolicy = (
-  { policy, bootstrap, clock }: NodeTokenDeps,
-  cache: TokenCache,
-): TokenPolicy => ({
-  get isFresh() {
-    return policy.snapshot !== undefined
-  },
-  get isCutOff() {
-    return policy.poller.hasFailed || policy.snapshot === undefined
-  },
-  isActive: (principal) =>
-    isActive(policy.records, principal) &&
-    cache.hasTrustedIssuer(principal) &&
-    bootstrap.permits(principal),
-  isAllowed({ principal, scope }, action, resource) {
+function tokenPolicy({ policy, bootstrap, clock }: NodeTokenDeps, cache: TokenCache): TokenPolicy {
+  /** Returns undefined while the policy is stale. */
+  function grantorOf({ principal, scope, sourceIp }: ScopedPrincipal): Grantor | undefined {
     const { snapshot } = policy
-    const located = { ...resource, ...scopeOfId(resource.id) }
-    const context = { nowMs: clock.wallMs() }
-    const ceiling = scope === '' ? {} : { ceiling: parseScope(scope) }
-    const request = { principal, action, resource: located, context, ...ceiling }
-    if (snapshot === undefined || !decide(snapshot, request).allowed) return false
-    const actor = { snapshot, principal, ceiling: ceiling.ceiling, ...context }
-    return action !== ACT_FOR || checkDelegation(policy.records, actor, resource as PrincipalRef).ok
-  },
-})
+    const ceiling = scope === '' ? undefined : parseScope(scope)
+    return snapshot && { snapshot, principal, ceiling, sourceIp, nowMs: clock.wallMs() }
+  }
+  return {
+    get isFresh() {
+      return policy.snapshot !== undefined
+    },
+    get isCutOff() {
+      return policy.poller.hasFailed || policy.snapshot === undefined
+    },
+    isActive: (principal) =>
+      isActive(policy.records, principal) &&
+      cache.hasTrustedIssuer(principal) &&
+      bootstrap.permits(principal),
+    isAllowed(caller, action, resource) {
+      const grantor = grantorOf(caller)
+      return grantor !== undefined && mayOnRecord(grantor, action, resource)
+    },
+    mayActFor(caller, subject) {
+      const actor = grantorOf(caller)
+      return actor !== undefined && mayDelegate(policy.records, actor, subject)
+    },
+  }
+}

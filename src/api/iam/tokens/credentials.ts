@@ -43,6 +43,7 @@ export class Credentials {
     auditInfo: AdminAuditInfo,
   ): Promise<Outcome<CreatedCredential>> {
     const { publicKey, ...rest } = request
+    if (!this.#deps.cache.hasTrustedIssuer(rest.principal)) return NO_ISSUER
     const replaced = this.#oneToReplace(rest.principal)
     const replacedKeys = replaced === undefined ? [] : [tokenRecordKey('credential', replaced)]
     const apiKey = publicKey === undefined ? newApiKey(this.#deps.randomBytes) : undefined
@@ -166,4 +167,9 @@ const tooMany = (limit: number) =>
     'in-use',
     `the principal has ${limit} credentials, which is the limit; delete unused or expired ones`,
   )
+const NO_ISSUER = failure(
+  'not-found',
+  'must be federated/ISSUER#SUBJECT, with an issuer that is registered',
+  'principal',
+)
 const NOT_FOUND = failure('not-found', 'the credential does not exist')

@@ -38,6 +38,8 @@ export interface TokenDeps {
 export interface ScopedPrincipal {
   readonly principal: PrincipalRef
   readonly scope: string
+  /** The address that it calls from, which conditions see as `request.ip`. */
+  readonly sourceIp?: string | undefined
 }
 
 /** The part of the policy that the token components use. */
@@ -53,6 +55,8 @@ export interface TokenPolicy {
   isActive(principal: PrincipalRef): boolean
   /** Decides a request within the credential's scope. */
   isAllowed(caller: ScopedPrincipal, action: string, resource: ResourceRef): boolean
+  /** Decides whether the caller may get a delegated token for `subject`. */
+  mayActFor(caller: ScopedPrincipal, subject: PrincipalRef): boolean
 }
 
 /** Like `isActive`, but also if the principal or its issuer has just been created on another node. */

@@ -36,6 +36,8 @@ export class Federation {
     const [id, record] = found
     const keys = this.#keysOf(record)
     const verified = await keys.verify(token, record.audience)
+    // The issuer can stall the fetch of its keys. If it was replaced meanwhile, its user would get a session that this change has not ended.
+    if (cache.issuers.get(id) !== record) return this.authenticate(token)
     if (verified.ok) return federatedPrincipal(id, record, verified.value)
     // The token may well be valid, so its owner must hear that the issuer is down, and not that the token is wrong.
     const { problem } = verified

@@ -5,7 +5,6 @@
 
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { MalformedPolicy } from '../../../core/iam/pattern.ts'
-import { ACT_FOR } from '../../../core/iam/policy/credentials.ts'
 import {
   type AccessClaims,
   downscope,
@@ -28,6 +27,11 @@ export interface OAuthClient extends ScopedPrincipal {
   readonly session: string | undefined
   /** Unix time in milliseconds. */
   readonly expiresMs: number
+  /**
+   * The revocation epoch of the client's credential. Its tokens get this epoch and not the latest, so that they are revoked
+   * with the credential, even if that has happened while the request was waiting.
+   */
+  readonly epoch: number
   /** The access token that the client authenticated with, if any. */
   readonly token: string | undefined
   /** True if that token names another principal as its actor. */
@@ -46,8 +50,7 @@ export interface ExchangeOptions {
   readonly audience: string
 }
 
-export interface TokenServiceDeps
-  extends Pick<TokenDeps, 'cache' | 'catchUp' | 'issuer' | 'policy'> {
+export interface TokenServiceDeps extends Pick<TokenDeps, 'catchUp' | 'issuer' | 'policy'> {
   readonly minter: TokenMinter
   readonly verifier: TokenVerifier
   readonly sessions: Sessions
@@ -63,7 +66,7 @@ export class TokenService {
 
   /** The client credentials grant. The token never exceeds the credential's scope or lifetime. */
   async issueForClient(client: OAuthClient, requestedScope: string): Promise<Outcome<TokenGrant>> {
-    const { principal, session, expiresMs, token } = client
+    const { principal, session, expiresMs, epoch, token } = client
     if (token !== undefined)
       return this.exchange(client, token, { scope: requestedScope, audience: '' })
     const scope = narrowScope(client.scope, requestedScope)
@@ -73,6 +76,7 @@ export class TokenService {
       client: subjectOf(principal),
       scope: scope.value,
       session,
+      epochs: new Map([[subjectOf(principal), epoch]]),
       notAfter: Math.floor(expiresMs / 1000),
       streamEndMs: expiresMs,
     })
@@ -115,11 +119,9 @@ export class TokenService {
     token: string,
     options: ExchangeOptions,
   ): Promise<Outcome<TokenGrant>> {
-    const { minter, issuer, policy, cache } = this.#deps
+    const { minter, issuer, policy } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
     const self = subjectOf(client.principal)
-    // Read before any wait, because a revoke-all of the client meanwhile must end the new token too.
-    const ownEpoch = cache.epochOf(self)
     const claims = await this.#verifySubjectToken(token, client)
     const principal = claims && parseSubject(claims.sub)
     if (claims === undefined || principal === undefined)
@@ -127,8 +129,7 @@ export class TokenService {
     const actor = self === claims.sub ? undefined : self
     // The new token would not name the client's own actor, and would survive that actor's revocation.
     if (actor !== undefined && client.isDelegated) return DELEGATED_CLIENT
-    const { kind, id } = principal
-    if (actor !== undefined && !(await this.#isAllowed(client, ACT_FOR, { kind, id })))
+    if (actor !== undefined && !(await this.#confirm(() => policy.mayActFor(client, principal))))
       return policy.isCutOff ? STALE_POLICY : DELEGATION_DENIED
     const narrowed = catchInvalidScope(() =>
       success(downscope(claims, { scope: options.scope, actor })),
@@ -147,7 +148,7 @@ export class TokenService {
       audience: options.audience === '' ? issuer : options.audience,
       session: claims.sid,
       actor: act,
-      epochs: new Map([[self, ownEpoch], ...inherited]),
+      epochs: new Map([[self, client.epoch], ...inherited]),
       notAfter: exp,
       // A delegated token does not name the actor's credential, so nothing could extend its streams.
       streamEndMs: act === undefined ? streamEndMs(claims) : undefined,
@@ -182,17 +183,18 @@ export class TokenService {
     if (claims === undefined || [claims.aud, claims.sub, claims.client_id].includes(self)) {
       return success(claims)
     }
-    const { kind, id } = parseSubject(claims.sub) as PrincipalRef
-    if (await this.#isAllowed(client, INTROSPECT, { kind, id })) return success(claims)
+    const subject = parseSubject(claims.sub) as PrincipalRef
+    if (await this.#confirm(() => policy.isAllowed(client, INTROSPECT, subject)))
+      return success(claims)
     if (policy.isCutOff) return STALE_POLICY
     return failure('denied', `${self} may not ${INTROSPECT} for ${claims.sub}`)
   }
 
   /** Catches up before it denies, so that a permission that was just granted on another node works at once. */
-  async #isAllowed(client: OAuthClient, action: string, subject: PrincipalRef): Promise<boolean> {
-    const { policy, catchUp } = this.#deps
-    if (!policy.isAllowed(client, action, subject)) await catchUp()
-    return policy.isAllowed(client, action, subject)
+  async #confirm(isAllowed: () => boolean): Promise<boolean> {
+    if (isAllowed()) return true
+    await this.#deps.catchUp()
+    return isAllowed()
   }
 
   /** Accepts only tokens whose audience is the cluster or the client. */
@@ -215,13 +217,14 @@ export class TokenService {
       scope,
       session: id,
       epochs: new Map([[subjectOf(principal), epoch]]),
+      notAfter: Math.floor(expiresMs / 1000),
       streamEndMs: expiresMs,
     })
     return access.ok ? success({ access: access.value, refresh: token }) : access
   }
 }
 
-/** Checked on the principal being impersonated. */
+/** The resource of this action is the subject of the token. */
 const INTROSPECT = 'iam:token:introspect'
 
 /** Returns the requested scope if it is within the held one. Undefined means unrestricted. */

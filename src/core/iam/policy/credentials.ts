@@ -9,7 +9,7 @@ import { subjectOf } from '../token/claims.ts'
 import type { CredentialRecord } from '../token/records.ts'
 import { isScopeWithin, parseScope } from '../token/scope.ts'
 import type { PrincipalRef } from '../types.ts'
-import { EscalationGuard, type Grantor, type Requirement } from './escalation.ts'
+import { EscalationGuard, type Grantor, mayOnRecord, type Requirement } from './escalation.ts'
 import { BOOTSTRAP_USER } from './lockout.ts'
 import { isActive, type RecordSource } from './record-source.ts'
 import { scopeOfId } from './records.ts'
@@ -104,19 +104,15 @@ export function checkRevocation(
   )
 }
 
-export const ACT_FOR = 'iam:token:act-for'
+const ACT_FOR = 'iam:token:act-for'
 
-/** Checks what a delegation needs besides `ACT_FOR` on its subject. */
-export function checkDelegation(
-  records: RecordSource,
-  actor: Grantor,
-  subject: PrincipalRef,
-): Outcome<undefined> {
-  const context = { records, nowMs: actor.nowMs }
+/** Whether `actor` may get a delegated token for `subject`. */
+export function mayDelegate(records: RecordSource, actor: Grantor, subject: PrincipalRef): boolean {
+  if (!mayOnRecord(actor, ACT_FOR, subject)) return false
   return catchRejection(() => {
-    const requirements = requirementsToDelegate(subject, ACT_FOR, context)
+    const requirements = requirementsToDelegate(subject, ACT_FOR, { records, nowMs: actor.nowMs })
     if (requirements.length > 0) requireAll(records, actor, requirements)
-  })
+  }).ok
 }
 
 /** A revocation for a misspelt name or a group must not look as if it had worked. A federated principal has no record to check. */
@@ -126,6 +122,8 @@ export function checkHasCredentials(
 ): Outcome<undefined> {
   if (kind === 'group')
     return failure('invalid', `group/${id} has no credentials; revoke each of its members`)
+  if (kind === 'federated' && !/^[a-z0-9-]+#/.test(id))
+    return failure('invalid', `${kind}/${id} names no issuer; use federated/ISSUER#SUBJECT`)
   if (kind === 'federated' || records.get(kind, id) !== undefined) return success(undefined)
   return failure('not-found', `${kind}/${id} does not exist, so nothing was revoked`)
 }

@@ -6,22 +6,17 @@
 
 import { evaluateForPrincipal, testsPrincipal } from '../condition.ts'
 import { compileCached, decide } from '../decide.ts'
-import { grantsAbove } from '../grants.ts'
+import { type GrantsByOrg, grantsAbove } from '../grants.ts'
 import { parseId } from '../resource-id.ts'
 import {
   allowingLevel,
   applicableGuardrails,
   grantLevel,
+  LEVELS,
   ownerLevel,
   type Restriction,
 } from '../restrictions.ts'
-import {
-  type CompiledPermission,
-  compilePermission,
-  covers,
-  type Grant,
-  overlaps,
-} from '../rules.ts'
+import { type CompiledPermission, compilePermission, covers, overlaps } from '../rules.ts'
 import type { Snapshot } from '../snapshot.ts'
 import { charge } from '../step-limit.ts'
 import type {
@@ -87,8 +82,7 @@ interface Limit {
 
 export class EscalationGuard {
   readonly #grantor: Grantor
-  /** The caller's unconditional allows, by the org of their scope. */
-  readonly #allows: ReadonlyMap<string | undefined, readonly Grant[]>
+  readonly #grants: GrantsByOrg
   /** The caller's denies, and the guardrails that may treat it differently from others, by the org of their scope. */
   readonly #restrictions: ReadonlyMap<string | undefined, readonly Restriction[]>
   readonly #limits = new Map<Restriction, readonly Limit[]>()
@@ -97,15 +91,13 @@ export class EscalationGuard {
 
   /** `records` are those that the grantor's snapshot was compiled from. */
   constructor(grantor: Grantor, records: RecordSource) {
-    const { allows, denies } = grantor.snapshot.grantsOf(grantor.principal)
-    const isLive = (grant: Grant): boolean => !grant.isExpired(grantor.nowMs)
+    const { denies } = grantor.snapshot.grantsOf(grantor.principal)
     this.#grantor = grantor
-    const held = allows.filter((grant) => isLive(grant) && grant.condition === undefined)
-    this.#allows = Map.groupBy(held, ({ scope }) => scope.org)
+    this.#grants = grantor.snapshot.grantsByOrg(grantor.principal)
     this.#ceiling = grantor.ceiling?.map(compilePermission)
     this.#records = records
     const restrictions = [
-      ...denies.filter(isLive).map(({ binding }) => binding),
+      ...denies.filter((deny) => !deny.isExpired(grantor.nowMs)).map(({ binding }) => binding),
       ...records.all('guardrail').filter(({ permissions }) => permissions.some(isPersonal)),
     ]
     this.#restrictions = Map.groupBy(restrictions, ({ scope }) => scope.org)
@@ -150,9 +142,13 @@ export class EscalationGuard {
       grantees: undefined,
       request: undefined,
     }
-    if (this.#missing(requirement) !== undefined) return false
+    // As for every IAM action, no restriction counts that a level below the caller's has imposed.
+    const isHeldAt = (level: number): boolean =>
+      level <= (target.level ?? level) &&
+      this.#missing({ ...requirement, level }, level) === undefined
+    if (!LEVELS.some(isHeldAt)) return false
     const { resource: _resource, ...place } = target.scope
-    const request = this.#createRequest(action, { kind: 'role', id: '*', ...place })
+    const request = requestOf(this.#grantor, action, { kind: 'role', id: '*', ...place })
     return applicableGuardrails(this.#grantor.snapshot, request).every(
       ({ rule }) => !rule.forbids(request) || this.#canRemove(rule.guardrail),
     )
@@ -160,26 +156,20 @@ export class EscalationGuard {
 
   /** The level at which the caller is allowed this request now. */
   levelFor(action: string, resource: ResourceRef): number {
-    return allowingLevel(this.#grantor.snapshot, this.#createRequest(action, resource))
+    return allowingLevel(this.#grantor.snapshot, requestOf(this.#grantor, action, resource))
   }
 
-  /** The first permission that is not held. */
-  #missing({
-    permissions,
-    scope,
-    untilMs,
-    level,
-    grantees,
-    request,
-  }: Requirement): string | undefined {
-    if (
-      request &&
-      !decide(this.#grantor.snapshot, this.#createRequest(request.action, request.resource)).allowed
-    )
+  /**
+   * Returns the first permission that is not held. Only the restrictions of `lowestLevel` and of higher levels count. The gate lets no
+   * restriction of a lower level stop a request to IAM, so such a restriction is no limit for a requirement that is such a request.
+   */
+  #missing(
+    { permissions, scope, untilMs, level, grantees, request }: Requirement,
+    lowestLevel = (request && level) ?? Number.POSITIVE_INFINITY,
+  ): string | undefined {
+    if (request && !mayOnRecord(this.#grantor, request.action, request.resource))
       return request.action
     const held = this.#granted(scope, untilMs, level)
-    // The gate lets no restriction of a lower level stop a request to IAM, so such a restriction is no limit for that request.
-    const lowestLevel = request && level !== undefined ? level : Number.POSITIVE_INFINITY
     const limits = this.#restrictionsAround(scope)
       .filter((each) => ownerLevel(each) <= lowestLevel)
       .flatMap((each) => this.#limitsOf(each))
@@ -228,10 +218,10 @@ export class EscalationGuard {
   }
 
   #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
-    const orgs = new Set([undefined, scope.org])
-    const allows = [...orgs].flatMap((org) => this.#allows.get(org) ?? [])
+    const allows = this.#grants.around(scope.org, 'allow')
     charge(allows.length)
     return grantsAbove(allows, { ...scope, ...resourceOf(scope) })
+      .filter((grant) => grant.condition === undefined && !grant.isExpired(this.nowMs))
       .filter(({ binding }) => effectiveExpiry(binding) >= untilMs && grantLevel(binding) <= level)
       .flatMap(({ role: { permissions } }) => {
         charge(STEPS_PER_RULE + permissions.all.length)
@@ -251,17 +241,25 @@ export class EscalationGuard {
     const action = `iam:${kind}:delete`
     return (
       covers(this.#granted(scopeOfId(id), endOf(restriction), level), action, `${kind}/${id}`) &&
-      decide(this.#grantor.snapshot, this.#createRequest(action, { kind, id, ...scopeOfId(id) }))
-        .allowed
+      mayOnRecord(this.#grantor, action, { kind, id })
     )
   }
-
-  #createRequest(action: string, resource: ResourceRef): AuthorizationRequest {
-    const { principal, ceiling, nowMs, sourceIp } = this.#grantor
-    const context = { nowMs, ...(sourceIp !== undefined && { sourceIp }) }
-    return { principal, action, resource, context, ...(ceiling && { ceiling }) }
-  }
 }
+
+/** Returns the request that the caller would make for an action on a resource. */
+export function requestOf(
+  grantor: Grantor,
+  action: string,
+  resource: ResourceRef,
+): AuthorizationRequest {
+  const { principal, ceiling, nowMs, sourceIp } = grantor
+  const context = { nowMs, ...(sourceIp !== undefined && { sourceIp }) }
+  return { principal, action, resource, context, ...(ceiling && { ceiling }) }
+}
+
+/** Decides whether the caller may perform an action on a record or an account, in the scope that its ID begins with. */
+export const mayOnRecord = (grantor: Grantor, action: string, { kind, id }: ResourceRef): boolean =>
+  decide(grantor.snapshot, requestOf(grantor, action, { kind, id, ...scopeOfId(id) })).allowed
 
 export const kindOf = (restriction: Restriction): 'binding' | 'guardrail' =>
   'kind' in restriction ? 'guardrail' : 'binding'

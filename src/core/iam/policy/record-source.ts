@@ -1,5 +1,6 @@
 /** Read access to policy records, and drafts of uncommitted changes. */
 
+import { charge } from '../step-limit.ts'
 import type { Binding, Permission, Policy, PrincipalRef, Role } from '../types.ts'
 import { BUILT_IN_RECORDS, BUILT_IN_ROLES } from './built-in-roles.ts'
 import type { GroupRecord, PolicyRecord, RecordKind, RecordTypes, RoleRecord } from './records.ts'
@@ -32,29 +33,38 @@ export function isAmong(principals: readonly PrincipalRef[]): (other: PrincipalR
 export const permissionsOf = (records: RecordSource, role: string): readonly Permission[] =>
   (BUILT_IN_RECORDS.find(({ id }) => id === role) ?? records.get('role', role))?.permissions ?? []
 
-/** Bindings of the principals and of their groups. Unlike a snapshot, it includes disabled accounts. */
+/** The steps that it takes to look a record up. */
+export const STEPS_PER_RECORD = 30
+
+/**
+ * Returns the bindings of the principals and of their groups. Unlike a snapshot, it includes disabled accounts. `isRelevant` selects
+ * the bindings and groups by their IDs, and those that it rejects cost no steps.
+ */
 export function bindingsOf(
   records: RecordSource,
   principals: readonly PrincipalRef[],
+  isRelevant = (_id: string) => true,
 ): readonly Binding[] {
   const found = new Map(principals.map((each) => [`${each.kind}/${each.id}`, each]))
   // The iteration also visits the groups that it adds.
   for (const principal of found.values()) {
-    for (const id of records.referrers('group', principal))
-      found.set(`group/${id}`, { kind: 'group', id })
+    const groups = records.referrers('group', principal).filter(isRelevant)
+    charge(groups.length * STEPS_PER_RECORD)
+    for (const id of groups) found.set(`group/${id}`, { kind: 'group', id })
   }
-  return bindingsTo(records, [...found.values()])
+  return bindingsTo(records, [...found.values()], isRelevant)
 }
 
-/** The bindings that name one of these principals or roles, in order of ID. */
-export const bindingsTo = (
+/** Returns the bindings that name one of these principals or roles, in order of ID. */
+export function bindingsTo(
   records: RecordSource,
   referents: readonly Referent[],
-): readonly Binding[] =>
-  referents
-    .flatMap((referent) => records.referrers('binding', referent))
-    .sort()
-    .map((id) => records.get('binding', id) as Binding)
+  isRelevant = (_id: string) => true,
+): readonly Binding[] {
+  const ids = referents.flatMap((each) => records.referrers('binding', each)).filter(isRelevant)
+  charge(ids.length * STEPS_PER_RECORD)
+  return ids.sort().map((id) => records.get('binding', id) as Binding)
+}
 
 /** The active accounts of a principal, by subject: itself, or a group's transitive members. */
 export function activeAccountsOf(
@@ -64,6 +74,7 @@ export function activeAccountsOf(
   const accounts = new Map<string, PrincipalRef>()
   const groups = new Set<string>()
   const visit = (each: PrincipalRef): void => {
+    charge(STEPS_PER_RECORD)
     if (!isActive(records, each)) return
     if (each.kind !== 'group') accounts.set(`${each.kind}/${each.id}`, each)
     else if (!groups.has(each.id)) {

@@ -25,12 +25,11 @@ import {
   isAmong,
   permissionsOf,
   type RecordSource,
+  STEPS_PER_RECORD,
 } from './record-source.ts'
 import { type PolicyRecord, type RecordTypes, scopeOfId } from './records.ts'
 
 const FOREVER = Number.POSITIVE_INFINITY
-/** The steps that it takes to look a record up. */
-const STEPS_PER_RECORD = 30
 
 /** The records that a change is checked against, and the time of the check. */
 export interface CheckContext {
@@ -115,10 +114,8 @@ const granteesOf =
   (principals: readonly PrincipalRef[], { records }: CheckContext) =>
   () =>
     principals.flatMap((each) => {
-      const accounts =
-        each.kind === 'group' ? [...activeAccountsOf(each, records).values()] : [each]
-      charge(accounts.length * STEPS_PER_RECORD)
-      return accounts
+      charge(STEPS_PER_RECORD)
+      return each.kind === 'group' ? [...activeAccountsOf(each, records).values()] : [each]
     })
 
 /**
@@ -132,9 +129,7 @@ export function requirementsToLockOut(
 ): Requirement[] {
   const recordScope = scopeOfId(principal.id)
   const name = `${principal.kind}/${principal.id}`
-  if (levelOf(recordScope) === 0 || principal.kind === 'federated') return []
-  return liveBindings([principal], 'allow', context)
-    .filter(({ scope }) => levelOf(scope) < levelOf(recordScope) && areNested(scope, recordScope))
+  return allowsFromAbove(principal, context)
     .filter(({ role }) => {
       const permissions = compileCached(permissionsOf(context.records, role)).all
       return ['iam:binding:delete', 'iam:guardrail:delete'].some((each) =>
@@ -162,10 +157,23 @@ const liveBindings = (
   principals: readonly PrincipalRef[],
   effect: Binding['effect'],
   context: CheckContext,
-): readonly Binding[] => {
-  const bindings = bindingsOf(context.records, principals)
-  charge(bindings.length * STEPS_PER_RECORD)
-  return bindings.filter((each) => each.effect === effect && isLive(each, context))
+  isRelevant?: (id: string) => boolean,
+): readonly Binding[] =>
+  bindingsOf(context.records, principals, isRelevant).filter(
+    (each) => each.effect === effect && isLive(each, context),
+  )
+
+/**
+ * Returns the allows that an account has in the scopes above its own. No other binding or group costs a step, because a tenant
+ * could otherwise create so many of them that nobody can revoke the account's credentials.
+ */
+function allowsFromAbove(account: PrincipalRef, context: CheckContext): readonly Binding[] {
+  const home = scopeOfId(account.id)
+  if (levelOf(home) === 0 || account.kind === 'federated') return []
+  return liveBindings([account], 'allow', context, (id) => {
+    const scope = scopeOfId(id)
+    return levelOf(scope) < levelOf(home) && areNested(scope, home)
+  })
 }
 
 const levelName = (level: number): string =>
@@ -202,7 +210,7 @@ function forOwnership(restriction: Restriction): Requirement {
   const kind = kindOf(restriction)
   const untilMs = endOf(restriction)
   const { id } = restriction
-  const request = { action: `iam:${kind}:delete`, resource: { kind, id, ...scopeOfId(id) } }
+  const request = { action: `iam:${kind}:delete`, resource: { kind, id } }
   return { ...forOwner(kind, restriction, request.action), untilMs, request }
 }
 
@@ -338,10 +346,7 @@ export function requirementsToDelegate(
   context: CheckContext,
 ): Requirement[] {
   const recordScope = scopeOfId(subject.id)
-  if (levelOf(recordScope) === 0 || subject.kind === 'federated') return []
-  const levels = liveBindings([subject], 'allow', context)
-    .filter(({ scope }) => areNested(scope, recordScope))
-    .map(({ scope }) => levelOf(scope))
+  const levels = allowsFromAbove(subject, context).map(({ scope }) => levelOf(scope))
   const level = levels.reduce((a, b) => Math.min(a, b), levelOf(recordScope))
   if (level === levelOf(recordScope)) return []
   const permissions = singlePermission(action, `${subject.kind}/${subject.id}`)

@@ -10,7 +10,7 @@ import { MAX_GROUP_DEPTH } from '../principals.ts'
 import { parseId } from '../resource-id.ts'
 import { levelOf } from '../restrictions.ts'
 import { PermissionSet } from '../rules.ts'
-import { MAX_CALL_STEPS, withinSteps } from '../step-limit.ts'
+import { charge, MAX_CALL_STEPS, withinSteps } from '../step-limit.ts'
 import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
 import { bindingsTo, type Draft, exists, isAmong, type RecordSource } from './record-source.ts'
@@ -65,6 +65,8 @@ const RECORD_NAME = /^[A-Za-z0-9][A-Za-z0-9._@+-]{0,127}$/
 const MAX_TITLE_LENGTH = 256
 const MAX_MEMBERS = 5_000
 const MAX_PROJECT_PATTERNS = 100
+/** The steps that it takes to follow one group to the next. */
+const STEPS_PER_GROUP = 5
 
 /**
  * Throws `ChangeRejected` naming the invalid field. References are resolved in `records`, but only after
@@ -120,6 +122,7 @@ function checkId({ of: kind, record }: PolicyRecord, records: RecordSource): voi
   )
   const isValid = isScope ? parts.length === (kind === 'org' ? 1 : 2) : parts.length <= 3
   checkField(isValid, 'id', kind === 'project' ? 'must be ORG/PROJECT' : 'has too many slashes')
+  checkField(!parts.includes(''), 'id', 'has a slash without a name before it')
   const recordScope = kind === 'project' ? { org: parts[0] as string } : scopeOfId(record.id)
   checkScopeExists(recordScope, 'id', records)
 }
@@ -155,13 +158,23 @@ function checkRestrictedResource(
   records: RecordSource,
 ): void {
   if (scope.project !== undefined) return
-  const { org, project } = new Tenancy(records.all('project')).withProject({
+  const { org, project } = tenancyOf(records).withProject({
     kind,
     id: parseId(kind, id),
   })
   // The error must not tell a tenant anything about another's projects.
   const isBelow = project !== undefined && (scope.org ?? org) === org
   checkField(!isBelow, 'scope', `must name the project ${org}/${project}, which owns ${kind}/${id}`)
+}
+
+/** The operations of a change share one index of the projects, until one of them changes a project. */
+const tenancies = new WeakMap<readonly ProjectRecord[], Tenancy>()
+
+function tenancyOf(records: RecordSource): Tenancy {
+  const projects = records.all('project')
+  const tenancy = tenancies.get(projects) ?? new Tenancy(projects)
+  tenancies.set(projects, tenancy)
+  return tenancy
 }
 
 function checkProjectResources({ resources }: ProjectRecord): void {
@@ -252,14 +265,18 @@ function checkMembers({ id, members }: GroupRecord, records: RecordSource): void
   )
 }
 
-const groupsAmong = (members: readonly PrincipalRef[]): readonly string[] =>
-  members.filter(({ kind }) => kind === 'group').map(({ id }) => id)
+function groupsAmong(members: readonly PrincipalRef[]): readonly string[] {
+  charge(members.length)
+  return members.filter(({ kind }) => kind === 'group').map(({ id }) => id)
+}
 
 /** The length of the longest path from a group, found breadth first to stay polynomial. */
 function longestPath(id: string, next: (group: string) => readonly string[]): number | 'cycle' {
   let layer: ReadonlySet<string> = new Set([id])
   for (let length = 0; length < MAX_GROUP_DEPTH; length++) {
-    layer = new Set([...layer].flatMap(next))
+    const reached = [...layer].flatMap(next)
+    charge(reached.length * STEPS_PER_GROUP)
+    layer = new Set(reached)
     if (layer.has(id)) return 'cycle'
     if (layer.size === 0) return length
   }

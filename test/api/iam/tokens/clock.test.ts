@@ -12,6 +12,7 @@ const CLIENT: OAuthClient = {
   scope: '',
   session: undefined,
   expiresMs: Number.POSITIVE_INFINITY,
+  epoch: 0,
   token: undefined,
 }
 
@@ -25,7 +26,10 @@ async function setUp() {
   await node.sync()
   return {
     node,
-    issue: async () => unwrap(await node.service.issueForClient(CLIENT, '')).access,
+    async issue() {
+      const client = { ...CLIENT, epoch: node.cache.epochOf('user/ada') }
+      return unwrap(await node.service.issueForClient(client, '')).access
+    },
     accepts: async (token: string) => typeof (await node.authenticate(token)) !== 'string',
     async apiKey() {
       const times = { createdMs: clock.wall, expiresMs: 0 }

@@ -122,6 +122,13 @@ describe('a token of an external issuer', () => {
     pages.set(keys, { keys: [jwk, { kty: 'oct', k: 'c2VjcmV0', kid: 'k2' }] })
   })
 
+  it('is rejected if the issuer is replaced while the token is being verified', async (t) => {
+    const login = federation.authenticate(await token())
+    cache.apply({ kind: 'issuer', id: 'corp', record: { ...record, issuer: 'https://other.corp' } })
+    t.after(() => cache.apply({ kind: 'issuer', id: 'corp', record }))
+    assert.equal(reasonOf(await login), 'denied')
+  })
+
   it('maps to a principal of that issuer only if its claims match', async () => {
     const principal = { kind: 'federated', id: 'corp#u1' }
     assert.deepEqual(unwrap(await federation.authenticate(await token())), principal)

@@ -7,6 +7,7 @@ import { exportJWK, generateKeyPair } from 'jose'
 import type { TokenEvent } from '../../../../src/api/iam/tokens/audited-service.ts'
 import { newApiKey } from '../../../../src/api/iam/tokens/opaque-tokens.ts'
 import type { OAuthClient, TokenGrant } from '../../../../src/api/iam/tokens/service.ts'
+import { SESSION_MS } from '../../../../src/api/iam/tokens/sessions.ts'
 import { failure, type Outcome } from '../../../../src/core/iam/outcome.ts'
 import { KEY_ROTATION } from '../../../../src/core/iam/token/key-rotation.ts'
 import { GRACE_MS } from '../../../../src/core/iam/token/session.ts'
@@ -26,11 +27,6 @@ import {
 } from '../../../support/token-cluster.ts'
 
 const INVALID = 'etcdserver: invalid auth token'
-/** Builds an OAuth client that is authenticated as `principal`. */
-const clientAs = (principal: PrincipalRef, scope = ''): OAuthClient => {
-  const expiresMs = Number.POSITIVE_INFINITY
-  return { principal, scope, session: undefined, expiresMs, token: undefined }
-}
 const accessOf = (grant: Outcome<TokenGrant>): string => unwrap(grant).access.token
 const refreshOf = (grant: Outcome<TokenGrant>): string => unwrap(grant).refresh as string
 
@@ -44,6 +40,12 @@ describe('tokens', { timeout: 600_000 }, () => {
     ;[first, second, third] = [world.node(0), world.node(1), world.node(2)]
   })
   after(() => world.close())
+  /** Builds an OAuth client that has just authenticated as `principal`. */
+  const clientAs = (principal: PrincipalRef, scope = ''): OAuthClient => {
+    const expiresMs = Number.POSITIVE_INFINITY
+    const epoch = first.cache.epochOf(`${principal.kind}/${principal.id}`)
+    return { principal, scope, session: undefined, expiresMs, epoch, token: undefined }
+  }
   const principalOf = async (node: TokenNode, token: string): Promise<PrincipalRef | string> => {
     const caller = await node.authenticate(token)
     return typeof caller === 'string' ? caller : caller.principal
@@ -424,6 +426,25 @@ describe('tokens', { timeout: 600_000 }, () => {
     for (const wrong of [{ sub: 'user/ada' }, { aud: 'x' }, { exp: iat + 3_600 }, { iss: 'x' }]) {
       assert.equal(reasonOf(await authenticateWith(wrong)), 'denied', JSON.stringify(wrong))
     }
+    const client = unwrap(await authenticateWith({}))
+    unwrap(await first.revoker.revokeAll(CI, NOTE))
+    const late = accessOf(await first.service.issueForClient(client, ''))
+    assert.equal(await principalOf(first, late), INVALID, 'a revocation during the login counts')
+  })
+
+  it('do not outlive their session', async () => {
+    const refreshToken = refreshOf(await first.service.issueForFederated(ADA, ''))
+    world.clock.advance(SESSION_MS - 60_000)
+    assert.equal(unwrap(await first.service.refresh(refreshToken, '')).access.seconds, 60)
+  })
+
+  it('cannot come from a key for a federated principal without an issuer', async () => {
+    const principal = { kind: 'federated', id: 'acme/x#y' } as const
+    const rest = { label: '', scope: '', createdMs: 0, expiresMs: 0, publicKey: undefined }
+    assert.equal(
+      reasonOf(await first.credentials.create({ principal, ...rest }, NOTE)),
+      'not-found',
+    )
   })
 
   it('can still be signed while key rotation fails, and retries are rate limited', async () => {

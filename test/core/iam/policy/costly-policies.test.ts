@@ -7,7 +7,7 @@ import { DecisionBudget } from '../../../../src/core/iam/decision-budget.ts'
 import { disclose } from '../../../../src/core/iam/disclosure.ts'
 import { explain } from '../../../../src/core/iam/explain.ts'
 import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
-import { whoCan } from '../../../../src/core/iam/reverse.ts'
+import { whatCan, whoCan } from '../../../../src/core/iam/reverse.ts'
 import type { Condition, Permission, PrincipalRef } from '../../../../src/core/iam/types.ts'
 import { account, org, project, role, user } from '../../../support/policy-requests.ts'
 import {
@@ -20,6 +20,7 @@ import {
   remove,
   roleBinding,
   SHOP,
+  update,
 } from './gated-policy.ts'
 
 const [root, olga, pia, zed] = ['root', 'olga', 'pia', 'zed'].map(user) as [
@@ -178,4 +179,87 @@ it("a series of decisions denies an org's costly requests in the end, but nobody
   assert.deepEqual([reasons[0], reasons.at(-1)], ['allowed', 'too-costly'])
   const write = { ...readOf(pia), action: 'chainfire:kv:write' }
   assert.equal(budget.decide(snapshot, write).reason, 'allowed')
+})
+
+it('a series of decisions also counts the rules that it only has to list', () => {
+  const onKey = (index: number) => ({ ...SHOP, resource: { kind: 'key', id: `shop/z${index}` } })
+  const read = readOf(pia)
+  const range = { ...read, resource: { ...read.resource, end: 'shop/b' } }
+  for (const [overrides, scopeOf, request] of [
+    [{ effect: 'deny' }, onKey, range],
+    [{ expiresAt: -1 }, () => SHOP, read],
+  ] as const) {
+    const policy = policyWith()
+    for (let index = 0; index < 10_000; index++)
+      policy.records.put(roleBinding(`b${index}`, pia, 'OrgMember', scopeOf(index), overrides), 1)
+    policy.store(roleBinding('z', pia, 'ProjectViewer', ACME))
+    policy.records.remove('binding', 'acme/shop/pia', 2)
+    const budget = new DecisionBudget()
+    const reasons = times(1200, () => budget.decide(policy.records.snapshot, request).reason)
+    assert.deepEqual([reasons[0], reasons.at(-1)], ['allowed', 'too-costly'])
+  }
+})
+
+it('many bindings of one large role make no large answer, and what-can still lists them all', () => {
+  const key = `request.attribute.${'x'.repeat(200_000)}`
+  const large = { ...permissionFor('*'), condition: { key, is: 'bool', of: true } } as const
+  const { snapshot } = policyWith(
+    role('acme/large', large, large, large),
+    ...times(100, (index) => roleBinding(`b${index}`, zed, 'acme/large', SHOP)),
+  ).records
+  assert.match(explain(snapshot, readOf(zed)).changes.join(), /take too long/)
+  const sizes: number[] = []
+  for (let after: string | undefined = ''; after !== undefined; ) {
+    const page = whatCan(snapshot, zed, readOf(zed).resource, 0, { after, limit: 1000 })
+    sizes.push(page.held.length)
+    after = page.next
+  }
+  assert.deepEqual(
+    sizes,
+    times(150, () => 2),
+  )
+})
+
+it('a change is refused if its operations walk the same large part of the policy again and again', () => {
+  const members = times(5000, (index) => ({ kind: 'federated', id: `corp#${index}` }) as const)
+  const groups = times(20, (index) => ({ kind: 'group', id: `acme/g${index}` }) as const)
+  const policy = policyWith(
+    role('acme/common', permissionFor('a:b:c')),
+    ...members.map((member, index) => roleBinding(`b${index}`, member, 'acme/common', ACME)),
+    ...groups.map(({ id }) => group(id, ...members)),
+  )
+  for (const operations of [
+    times(200, (index) => update(role('acme/common', permissionFor(`a:b:c${index}`)))),
+    times(200, (index) => create(group(`acme/outer${index}`, ...groups))),
+  ]) {
+    assert.equal(policy.change(olga, ...operations), 'invalid')
+    assert.equal(policy.change(olga, ...operations.slice(0, 10)), 'done', policy.error)
+  }
+})
+
+it("a tenant's denies do not stop a superior who may bind any role, not even a temporary one", () => {
+  const temp = user('temp')
+  const policy = policyWith(
+    account(temp.id),
+    roleBinding('temp', temp, 'SystemAdmin', {}, { expiresAt: 100 }),
+    ...[temp, root].flatMap((admin) =>
+      times(2000, (index) =>
+        roleBinding(`${admin.id}${index}`, admin, 'SystemAdmin', ACME, { effect: 'deny' }),
+      ),
+    ),
+  )
+  const grant = (name: string, expiresAt: number) =>
+    create(roleBinding(name, zed, 'ProjectViewer', {}, { expiresAt }))
+  assert.equal(policy.change(root, grant('a', 1000)), 'done', policy.error)
+  assert.equal(policy.change(temp, grant('b', 100)), 'done', policy.error)
+  assert.notEqual(policy.change(temp, grant('c', 101)), 'done')
+  assert.notEqual(policy.change(temp, remove('binding', 'acme/temp0')), 'done')
+})
+
+it("no number of a project's bindings protects an account from a revocation", () => {
+  const app = user('acme/shop/app')
+  const policy = policyWith(account(app.id))
+  for (let index = 0; index < 350_000; index++)
+    policy.records.put(roleBinding(`b${index}`, app, 'OrgMember', SHOP), 1)
+  assert.equal(policy.revokeAll(olga, app), 'done')
 })

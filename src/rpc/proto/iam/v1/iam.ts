@@ -186,7 +186,7 @@ export interface WhatCanRequest {
   readonly resource:
     | ResourceRef
     | undefined;
-  /** Default 100, maximum 1000. A page may be longer, to include all permissions of its last binding. */
+  /** Default 100, maximum 1000. A page is shorter if its permissions are large. */
   readonly pageSize: number;
   readonly pageToken: string;
   readonly consistency: Consistency | undefined;

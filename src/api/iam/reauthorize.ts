@@ -1,0 +1,44 @@
+/**
+ * Authorizes a call to IAM a second time, just before it changes something.
+ *
+ * The gate decides by this thread's copy of the records, which may be seconds old, and the change can then wait in a queue. A thief
+ * could use that time to trade a revoked key for a new one, and a dismissed administrator to remove the others.
+ */
+
+import { decide } from '../../core/iam/decide.ts'
+import { failure, type Outcome, success } from '../../core/iam/outcome.ts'
+import { requestOf } from '../../core/iam/policy/escalation.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { truncate } from '../access/audit-records.ts'
+import { callerOf } from '../access/gate.ts'
+import type { RequiredAccess } from '../access/rule.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
+import type { TokenComponents } from './tokens/components.ts'
+import { STALE_POLICY } from './tokens/deps.ts'
+
+const ENDED_CREDENTIAL = failure('denied', 'the credential you use has expired or was revoked')
+
+export interface ReauthorizeDeps {
+  readonly policy: PolicyCache
+  readonly tokens: TokenComponents
+}
+
+/** Fails if the caller's credential has ended, or lacks one of the `required` permissions. The policy must have just been refreshed. */
+export function reauthorize(
+  call: Call,
+  required: readonly RequiredAccess[],
+  { policy: { snapshot }, tokens }: ReauthorizeDeps,
+): Outcome<undefined> {
+  const caller = callerOf(call)
+  if (caller === undefined) return success(undefined)
+  if (snapshot === undefined) return STALE_POLICY
+  if (tokens.authenticator.hasEnded(call, caller)) return ENDED_CREDENTIAL
+  const grantor = { ...caller, snapshot, nowMs: call.clock.wallMs(), sourceIp: call.peer.address }
+  const lost = required.find(
+    ({ action, resource }) => !decide(snapshot, requestOf(grantor, action, resource)).allowed,
+  )
+  if (lost === undefined) return success(undefined)
+  const target = truncate(`${lost.resource.kind}/${lost.resource.id}`)
+  return failure('denied', `${subjectOf(caller.principal)} may not ${lost.action} on ${target}`)
+}
