@@ -3,11 +3,14 @@
  * would need minutes for such a policy. So a seed runs one of these abuses on the healed cluster, after its history has been checked.
  */
 
+import { assert } from '../../src/base/assert.ts'
 import { CallFailed } from '../../src/client/failure.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
+import { hashScope } from '../../src/core/iam/scope-hash.ts'
 import type { Condition, Permission, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
 import { KVDefinition } from '../../src/rpc/proto/etcdserverpb/kv.ts'
 import { LeaseDefinition } from '../../src/rpc/proto/etcdserverpb/lease.ts'
+import { AuthorizeRequest, ResourceRef } from '../../src/rpc/proto/iam/v1/iam.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { SimulatedHost } from '../serving/host.ts'
 import { nameOf } from './checkers/policy-model.ts'
@@ -245,7 +248,7 @@ async function readThroughRanges({ random, superior, codeOf, expect }: Scene): P
     )
 }
 
-/** The tenant may act for its own account, but no longer once the system has given that account a role. */
+/** The tenant may act for its own account, from a permitted address, but no longer once the system has given that account a role. */
 async function actForSuperior(scene: Scene): Promise<void> {
   const { random, superior, expect, report, delegate } = scene
   let token = ''
@@ -255,6 +258,16 @@ async function actForSuperior(scene: Scene): Promise<void> {
       .accessToken
   })
   if ((await delegate(token)) === undefined) return
+  const condition: Condition = { not: { key: 'request.ip', is: 'ip-in', of: ['127.0.0.0/8'] } }
+  const permissions = [{ actions: ['iam:token:*'], resources: ['*'], condition }]
+  await expect('OK', 'the creation of a guardrail for other addresses', () =>
+    superior.iam.create({
+      of: 'guardrail',
+      record: { id: 'office', scope: {}, kind: 'deny', permissions },
+    }),
+  )
+  if ((await delegate(token)) === undefined)
+    report('a guardrail for other addresses stops a delegation')
   const role = random.pick(['SystemAdmin', 'SecurityAdmin', 'ProjectViewer'])
   await expect('OK', 'the promotion of that account', () =>
     superior.iam.create(bind('promoted', APP, role, {})),
@@ -333,6 +346,61 @@ async function restrictLastAdministrator({
   }
 }
 
+/** The hash of this scope equals that of the system. A tenant finds such a name in a few seconds. */
+const COLLIDING: Scope = { ...SHOP, resource: { kind: 'key', id: `${ORG}/80512-iio` } }
+
+/** A tenant's costly deny must not be evaluated for a request outside its scope, whatever the name of that scope. */
+async function collideWithSystem({ superior, tenant, expect }: Scene): Promise<void> {
+  assert(hashScope(COLLIDING) === hashScope({}), 'the name collides under the current hash')
+  const deny = { principal: SUPERIOR, role: 'OrgAdmin', effect: 'deny', condition: COSTLY } as const
+  await expect('OK', 'the creation of a costly deny', () =>
+    tenant.iam.create({
+      of: 'binding',
+      record: { ...deny, id: `${PROJECT}/colliding`, scope: COLLIDING },
+    }),
+  )
+  await expect('OK', "a read outside that deny's org", () =>
+    superior.call(KVDefinition, KVDefinition.methods.range, { key: bytesOf('elsewhere') }),
+  )
+}
+
+/** An administrator queues many changes and is then dismissed. None of them may be committed after the dismissal. */
+async function outlastDismissal({
+  random,
+  superior,
+  tenant,
+  codeOf,
+  report,
+}: Scene): Promise<void> {
+  const write = async ({ iam }: Connection, record: PolicyRecord): Promise<number> => {
+    const written = await outcomeOf(iam.create(record))
+    return written instanceof CallFailed ? 0 : (written[0]?.revision ?? 0)
+  }
+  const deny = { id: `${ORG}/dismissal`, principal: TENANT, role: 'OrgAdmin' } as const
+  const record = { ...deny, scope: { org: ORG }, effect: 'deny' } as const
+  const emptyGroup = (index: number): PolicyRecord => ({
+    of: 'group',
+    record: { id: `${ORG}/g${index}`, title: '', deleted: false, members: [] },
+  })
+  await codeOf(() => tenant.tokens.whoAmI())
+  const [dismissal = 0, ...changes] = await Promise.all([
+    write(superior, { of: 'binding', record }),
+    ...times(random.between(3, 8), (index) => write(tenant, emptyGroup(index))),
+  ])
+  if (dismissal > 0 && changes.some((revision) => revision > dismissal))
+    report(`an administrator has changed the policy after its dismissal at revision ${dismissal}`)
+}
+
+/** The caller of `Authorize` chooses the action of its audit record. The log must not take that record for one of its own. */
+async function imitateAuditLog({ random, tenant, expect }: Scene): Promise<void> {
+  const action = random.pick(['audit:record:lose', 'audit:record:lose', 'audit:changes:skip'])
+  const resource = ResourceRef.decode(new Uint8Array())
+  const request = AuthorizeRequest.decode(new Uint8Array())
+  await expect('OK', `a query about ${action}`, () =>
+    tenant.iam.authorize({ ...request, action, resource: { ...resource, kind: 'vm', id: 'a' } }),
+  )
+}
+
 const ABUSES = [
   imposeCostlyRule,
   restrictLastAdministrator,
@@ -342,4 +410,7 @@ const ABUSES = [
   readThroughRanges,
   actForSuperior,
   leaseCostlyKeys,
+  collideWithSystem,
+  outlastDismissal,
+  imitateAuditLog,
 ]

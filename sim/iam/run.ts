@@ -88,7 +88,6 @@ export class IamSuite implements Suite {
 
   *recovery(): Iterable<Phase> {
     const { world } = this.#sim
-    const { servers } = this.#host
     yield this.#until(() => [
       ...(this.finished ? [] : ['the clients have not finished']),
       ...this.#sim.unmetMembership(),
@@ -99,13 +98,7 @@ export class IamSuite implements Suite {
       await this.#host.sleep(OPERATOR, this.#bounds.staleUs)
       await this.#workload.presentCredentials(endpoints)
     })
-    yield this.#until(() =>
-      servers.running
-        .filter(
-          ({ shard, access }) => nodes.includes(shard.node.name) && access.audit?.pendingRecords,
-        )
-        .map(({ shard }) => `${shard.node.name} still has buffered audit records`),
-    )
+    yield this.#until(() => this.#unflushedBuffers())
     yield this.#after('the audit logs cannot be read', () =>
       this.#workload.readAuditLogs(nodes, endpoints),
     )
@@ -113,6 +106,15 @@ export class IamSuite implements Suite {
     this.#isRecovered = true
     const random = world.randomness.stream('attack', '')
     if (random.below(ATTACK_ONE_IN) === 0) yield* this.#attack(random)
+  }
+
+  #unflushedBuffers(): string[] {
+    const nodes = this.#sim.world.members.map(({ name }) => name)
+    return this.#host.servers.running
+      .filter(
+        ({ shard, access }) => nodes.includes(shard.node.name) && access.audit?.pendingRecords,
+      )
+      .map(({ shard }) => `${shard.node.name} still has buffered audit records`)
   }
 
   /** Lets a tenant abuse the limits, while an intruder takes the records of that abuse out of the node's audit log. */
@@ -128,7 +130,7 @@ export class IamSuite implements Suite {
       problems = await runAbuse(this.#host, endpointOf(node.name), this.#workload.rootKey)
       await settle()
     })
-    yield this.#until(() => unpublishedChains(world))
+    yield this.#until(() => [...this.#unflushedBuffers(), ...unpublishedChains(world)])
     this.#violations.push(...problems.map((message) => ({ invariant: 'abuse', message })))
     yield this.#after('the node has not started again', async () => {
       const restart = injector.holdDown(node)

@@ -173,7 +173,7 @@ export const IAM = [
   mutant(
     'revoked-key-creates-key',
     'a revoked credential cannot create a key through a node that has yet to hear of the revocation',
-    edit('api/iam/credential-service.ts', 'tokens.authenticator.hasEnded(call, caller)', 'false'),
+    edit('api/iam/reauthorize.ts', 'tokens.authenticator.hasEnded(call, caller)', 'false'),
   ),
   mutant(
     'escalation-not-audited',
@@ -290,6 +290,34 @@ export const IAM = [
     'decisions-share-no-budget',
     'a tenant cannot stop a node with many decisions, each of which is within its own limit',
     edit('core/iam/decision-budget.ts', 'used < MAX_CALL_STEPS ?', 'true ?'),
+  ),
+  mutant(
+    'scope-hash-trusted',
+    "a tenant's rule is not evaluated for a request outside its scope, even if the hashes of both collide",
+    edit(
+      'core/iam/grants.ts',
+      'isInScope(request.resource, grant.scope) && grant.matches(request)',
+      'grant.matches(request) && isInScope(request.resource, grant.scope)',
+    ),
+  ),
+  mutant(
+    'change-outlasts-dismissal',
+    'no change is committed after its author has lost the permission for it',
+    edit('api/iam/state/policy-cache.ts', 'reauthorize?.()', 'undefined as Outcome<undefined>'),
+  ),
+  mutant(
+    'audit-loss-imitated',
+    'a query about any action leaves no record in the audit buffer for ever',
+    edit(
+      'core/iam/audit/buffer.ts',
+      '({ kind }: AuditRecord): boolean => kind !== LOSS_RECORD.kind',
+      '({ action }: AuditRecord): boolean => action !== LOSS_RECORD.action',
+    ),
+  ),
+  mutant(
+    'delegation-lacks-address',
+    'the conditions on a delegation see the address of its actor',
+    edit('api/iam/tokens/audited-service.ts', 'this.#source || undefined', 'undefined'),
   ),
   mutant(
     'revoked-keys-fill-account',

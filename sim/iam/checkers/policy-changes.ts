@@ -3,6 +3,7 @@
  * witness: each of its revisions must be the previous one with the operations of one call applied.
  */
 
+import { must } from '../../../src/base/assert.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import type { Violation } from '../../engine/report.ts'
@@ -12,7 +13,9 @@ import { intervalOf, type RunModel } from './model.ts'
 import type { Moment } from './policy-history.ts'
 import { BUILT_IN, levelOf, ownerOf, PolicyModel } from './policy-model.ts'
 import { isValidRecord } from './policy-records.ts'
+import { needsOf } from './requirements.ts'
 import type { Subject } from './verdict.ts'
+import { verdictFor } from './verdict.ts'
 
 interface Change {
   readonly operations: readonly Operation[]
@@ -59,11 +62,20 @@ function callProblem(
       author,
       rejection: undefined,
     }
-    return changeProblem(
-      change,
-      { policy: policies.at(commit.revision - 1), nowMs: commit.atMs },
-      commit.policy,
+    const before = { policy: policies.at(commit.revision - 1), nowMs: commit.atMs }
+    // The gate may use an old copy of the policy, but a change is authorized again on the state that it changes.
+    const needs = needsOf(attempt.method, attempt.sent[0]?.body)
+    if (needs.some((need) => verdictFor(author, need, before) === 'deny'))
+      return 'was committed after its author had lost the permission for it'
+    if (
+      !model.tokens.mayBeValid(
+        must(model.tokens.presentedBy(attempt), 'an author has a credential'),
+        intervalOf(attempt),
+        0,
+      )
     )
+      return 'was committed with a revoked credential'
+    return changeProblem(change, before, commit.policy)
   }
   const [isRejected, ofState, ofOperation, index] =
     REJECTION.exec(attempt.failure?.text ?? '') ?? []
