@@ -230,9 +230,10 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
       },
       async check(n) {
         const run = client.workflow(errand, key(n))
+        // This worker does not renew its lease, so it must make no other call while it holds the attempt.
+        assert.equal(await run.view(), 'under way')
         const { id, idempotencyKey, saved } = await takeAttempt(n)
         assert.deepEqual(saved, [{ name: 'key', value: idempotencyKey }])
-        assert.equal(await run.view(), 'under way')
         await work(n, `attempts/${id}/complete`, 2 * n)
         await client.actors.retry(errand, key(n), { from: 'work/1/broken', result: 3 })
         await client.workflow(helper, key(n)).go(null)
