@@ -87,8 +87,8 @@ export const IAM = [
     'an acknowledged revocation is durable and reaches all nodes',
     edit(
       'api/iam/tokens/revoker.ts',
-      'success({ ...planned.value, value: undefined })',
-      'success({ rows: [], value: undefined })',
+      'rows: [...rows, ...planned.value.rows], value',
+      'rows: [], value',
     ),
   ),
   mutant(
@@ -303,7 +303,11 @@ export const IAM = [
   mutant(
     'change-outlasts-dismissal',
     'no change is committed after its author has lost the permission for it',
-    edit('api/iam/state/policy-cache.ts', 'reauthorize?.()', 'undefined as Outcome<undefined>'),
+    edit(
+      'api/iam/state/policy-cache.ts',
+      'this.whenCurrent(reauthorize)',
+      'this.whenCurrent(() => success(undefined))',
+    ),
   ),
   mutant(
     'audit-loss-imitated',

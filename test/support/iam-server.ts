@@ -142,7 +142,7 @@ async function run(
     actors: actorServiceOf(cluster, node, actors),
     membership,
     audit,
-    ...(clock && { tokens }),
+    tokens,
   }
   const server = await openServerOn(chainfire, overrides)
   const servers = [server]

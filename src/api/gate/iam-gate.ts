@@ -83,6 +83,11 @@ const TOO_COSTLY = new Status(
   Code.INVALID_ARGUMENT,
   'iam: invalid: the operations of this request take too long to authorize together; send fewer of them in one request',
 )
+/** The client opens the stream again. That is a call of its own, so other calls run between the costly checks. */
+const TOO_COSTLY_TO_RECHECK = new Status(
+  Code.UNAVAILABLE,
+  'iam: unavailable: the callers of the open streams have too many groups and bindings to check them all at once; open the stream again',
+)
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 const RATE_RETRY_MS = 200
 /** With more open streams, permissions that depend on the time are checked less often. */
@@ -262,7 +267,11 @@ export class IamGate implements Gate, Authorizer {
   /** Also at once when the policy or a token changes. */
   #recheckStreams(isDue?: (call: InterceptedCall) => boolean): void {
     const how = { isRecheck: true, budget: new DecisionBudget() }
-    this.#streams.recheck((call) => this.#authenticate(call, how), isDue)
+    const check = (call: InterceptedCall) =>
+      how.budget.hasListedTooMuch(admittedCaller(call).principal)
+        ? TOO_COSTLY_TO_RECHECK
+        : this.#authenticate(call, how)
+    this.#streams.recheck(check, isDue)
   }
 
   #toRequest(

@@ -30,12 +30,13 @@ import {
   type Issuer,
 } from '../../rpc/proto/iam/v1/token.ts'
 import type { GateAudit } from '../access/audit-records.ts'
-import { type Caller, callerOf } from '../access/gate.ts'
+import { type Caller, grantorOf } from '../access/gate.ts'
 import { onSystem, type RequiredAccess } from '../access/rule.ts'
 import { auditInfoOf, auditRefusal, catchInvalidField, statusOf } from './handler-support.ts'
 import { reauthorize } from './reauthorize.ts'
 import { onPrincipal } from './rules.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
+import type { Precondition } from './state/record-store.ts'
 import type { TokenComponents } from './tokens/components.ts'
 import type { CreatedCredential, Credentials } from './tokens/credentials.ts'
 
@@ -120,10 +121,12 @@ export function credentialService(
 ): readonly Method[] {
   const deps = { tokens, policy, audit }
   const { credentials, issuers, revoker } = tokens
-  const checkMayRevoke = (principal: string, action: string, call: Call) =>
-    checkCaller(call, deps, onPrincipal(action)({ principal }), (records, grantor) =>
-      checkRevocation(records, grantor, parsePrincipalField(principal), action),
+  const mayRevoke = (principal: string, action: string, call: Call): Precondition => {
+    const target = parsePrincipalField(principal)
+    return callerCheck(call, deps, onPrincipal(action)({ principal }), (records, grantor) =>
+      checkRevocation(records, grantor, target, action),
     )
+  }
   return service(IamCredentialsDefinition, {
     createCredential: (request, call) =>
       catchInvalidField(async () => {
@@ -141,36 +144,41 @@ export function credentialService(
 
     deleteCredential: ({ principal, id }, call) =>
       catchInvalidField(async () => {
-        const checked = await checkMayRevoke(principal, 'iam:credential:delete', call)
-        if (!checked.ok) return statusOf(checked.problem)
-        const auditInfo = auditInfoOf('iam:credential:delete', principal, call)
+        const action = 'iam:credential:delete'
+        const [owner, auditInfo] = [
+          parsePrincipalField(principal),
+          auditInfoOf(action, principal, call),
+        ]
         return toEmptyResponse(
-          await credentials.remove(parsePrincipalField(principal), id, auditInfo),
+          await credentials.remove(owner, id, auditInfo, mayRevoke(principal, action, call)),
         )
       }),
 
     revokeAll: ({ principal }, call) =>
       catchInvalidField(async () => {
-        const checked = await checkMayRevoke(principal, 'iam:token:revoke-all', call)
-        if (!checked.ok) return statusOf(checked.problem)
-        const target = parsePrincipalField(principal)
-        const named = checkHasCredentials(policy.records, target)
-        if (!named.ok) return statusOf(named.problem)
-        const auditInfo = auditInfoOf('iam:token:revoke-all', principal, call)
-        return toEmptyResponse(await revoker.revokeAll(target, auditInfo))
+        const action = 'iam:token:revoke-all'
+        const [target, auditInfo] = [
+          parsePrincipalField(principal),
+          auditInfoOf(action, principal, call),
+        ]
+        const isAllowed = mayRevoke(principal, action, call)
+        const precondition: Precondition = (found, done) =>
+          isAllowed(found, (met) =>
+            done(met.ok ? checkHasCredentials(policy.records, target) : met),
+          )
+        return toEmptyResponse(await revoker.revokeAll(target, auditInfo, precondition))
       }),
 
     putIssuer: (request, call) =>
       catchInvalidField(async () => {
-        const checked = await checkCaller(
-          call,
-          deps,
-          onSystem('iam:issuer:update')(request),
-          (records, grantor) => checkIssuer(records, grantor, request.id),
+        const required = onSystem('iam:issuer:update')(request)
+        const precondition = callerCheck(call, deps, required, (records, grantor) =>
+          checkIssuer(records, grantor, request.id),
         )
-        if (!checked.ok) return statusOf(checked.problem)
         const auditInfo = auditInfoOf('iam:issuer:update', `issuer/${request.id}`, call)
-        return toEmptyResponse(await issuers.put(request.id, parseIssuer(request), auditInfo))
+        return toEmptyResponse(
+          await issuers.put(request.id, parseIssuer(request), auditInfo, precondition),
+        )
       }),
 
     async listIssuers() {
@@ -180,11 +188,9 @@ export function credentialService(
 
     async deleteIssuer({ id }, call) {
       const required = onSystem('iam:issuer:delete')({ id })
-      const checked = await checkCaller(call, deps, required, () => success(undefined))
-      if (!checked.ok) return statusOf(checked.problem)
-      return toEmptyResponse(
-        await issuers.remove(id, auditInfoOf('iam:issuer:delete', `issuer/${id}`, call)),
-      )
+      const precondition = callerCheck(call, deps, required, () => success(undefined))
+      const auditInfo = auditInfoOf('iam:issuer:delete', `issuer/${id}`, call)
+      return toEmptyResponse(await issuers.remove(id, auditInfo, precondition))
     },
   })
 }
@@ -203,13 +209,16 @@ async function create(
   const publicKey = await parsePublicKey(request.publicKey)
   const requested = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
   const access = onPrincipal('iam:credential:create')({ principal: subject })
-  const checked = await checkCaller(call, deps, access, (records, grantor) =>
+  const precondition = callerCheck(call, deps, access, (records, grantor) =>
     checkNewCredential(records, grantor, requested, presentedBy(grantor, credentials)),
   )
-  if (!checked.ok) return checked
   const auditInfo = auditInfoOf('iam:credential:create', subject, call)
   const times = { createdMs: auditInfo.atMs, expiresMs: requested.expiresMs }
-  return credentials.create({ principal, scope, label, publicKey, ...times }, auditInfo)
+  return credentials.create(
+    { principal, scope, label, publicKey, ...times },
+    auditInfo,
+    precondition,
+  )
 }
 
 function presentedBy(caller: Caller, credentials: Credentials): PresentedCredential {
@@ -224,27 +233,23 @@ function presentedBy(caller: Caller, credentials: Credentials): PresentedCredent
 }
 
 /**
- * Runs a check of the caller against the newest policy, and audits a denial under `required`. With `access: open` there is no
- * caller to check.
+ * Returns a precondition that checks the caller against the state that its change is committed on, and audits a denial under
+ * `required`. With `access: open` there is no caller to check.
  */
-async function checkCaller(
+function callerCheck(
   call: Call,
   { tokens, policy, audit }: Deps,
   required: readonly RequiredAccess[],
   check: (records: RecordSource, grantor: Grantor & Caller) => Outcome<undefined>,
-): Promise<Outcome<undefined>> {
-  const refreshed = await policy.newest()
-  if (!refreshed.ok) return refreshed
-  const caller = callerOf(call)
-  if (caller === undefined) return success(undefined)
-  const { records } = policy
-  const context = {
-    snapshot: records.snapshot,
-    nowMs: call.clock.wallMs(),
-    sourceIp: call.peer.address,
-  }
-  const authorized = reauthorize(call, required, { policy, tokens })
-  const checked = authorized.ok ? check(records, { ...caller, ...context }) : authorized
-  if (!checked.ok) auditRefusal(audit, call, required[0], checked.problem)
-  return checked
+): Precondition {
+  return policy.whenCurrent(() => {
+    const caller = grantorOf(call)
+    if (caller === undefined) return success(undefined)
+    const { records } = policy
+    const grantor = { ...caller, snapshot: records.snapshot, nowMs: call.clock.wallMs() }
+    const authorized = reauthorize(call, required, { policy, tokens })
+    const checked = authorized.ok ? check(records, grantor) : authorized
+    if (!checked.ok) auditRefusal(audit, call, required[0], checked.problem)
+    return checked
+  })
 }

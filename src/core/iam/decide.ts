@@ -59,7 +59,7 @@ const mustDecide = (snapshot: Snapshot, { principal, action }: AuthorizationRequ
   isIamAction(action) &&
   snapshot
     .grantsByOrg(principal)
-    .within(undefined, 'allow')
+    .allowsWithin(undefined)
     .some(({ binding }) => isLastingAdministration(binding))
 
 function evaluate(snapshot: Snapshot, request: AuthorizationRequest): Decision {

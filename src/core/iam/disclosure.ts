@@ -20,7 +20,7 @@ export function knownTo(
   /** The projects in which the principal has a role, by org. Undefined stands for the whole org. */
   const projectsByOrg = new Map<string, ReadonlySet<string | undefined>>()
   const projectsIn = (org: string): ReadonlySet<string | undefined> => {
-    const allows = grants.within(org, 'allow')
+    const allows = grants.allowsWithin(org)
     chargeCallForListing(allows.length)
     const live = allows.filter((grant) => !grant.isExpired(nowMs))
     return new Set(live.map(({ scope }) => scope.project))

@@ -3,6 +3,7 @@
  * use, so a decision does one lookup per scope regardless of the number of groups.
  */
 
+import { idPrefixOf } from './policy/records.ts'
 import type { Grant } from './rules.ts'
 import { isInScope, type ScopeHashes } from './scope-hash.ts'
 import { chargeCallForListing } from './step-limit.ts'
@@ -135,17 +136,19 @@ export interface EffectiveGrants {
  * A request about another org's resource must not have to go through those grants.
  */
 export class GrantsByOrg {
-  readonly #byOrg: Readonly<Record<Effect, ReadonlyMap<string | undefined, readonly Grant[]>>>
+  readonly #allows: ReadonlyMap<string | undefined, readonly Grant[]>
+  /** By the ID prefix of their scope, so that one project's denies cost a request about another project no steps. */
+  readonly #denies: ReadonlyMap<string, readonly Grant[]>
   #tenantScopes: readonly (readonly Scope[])[] | undefined
 
   constructor({ allows, denies }: EffectiveGrants) {
-    const byOrg = (grants: readonly Grant[]) => Map.groupBy(grants, ({ scope }) => scope.org)
-    this.#byOrg = { allow: byOrg(allows), deny: byOrg(denies) }
+    this.#allows = Map.groupBy(allows, ({ scope }) => scope.org)
+    this.#denies = Map.groupBy(denies, ({ scope }) => idPrefixOf(scope))
   }
 
   /** The orgs and projects in which the principal has an allow, with one list for each org. */
   get tenantScopes(): readonly (readonly Scope[])[] {
-    this.#tenantScopes ??= [...this.#byOrg.allow].flatMap(([org, allows]) => {
+    this.#tenantScopes ??= [...this.#allows].flatMap(([org, allows]) => {
       if (org === undefined) return []
       const projects = [...new Set(allows.map(({ scope }) => scope.project))]
       return [projects.map((project) => ({ org, ...(project && { project }) }))]
@@ -154,18 +157,30 @@ export class GrantsByOrg {
   }
 
   get hasTenantDenies(): boolean {
-    return this.#byOrg.deny.keys().some((org) => org !== undefined)
+    return this.#denies.keys().some((prefix) => prefix !== '')
   }
 
-  /** Returns the grants within `org`, or those at the system if `org` is undefined. */
-  within(org: string | undefined, effect: Effect): readonly Grant[] {
-    return this.#byOrg[effect].get(org) ?? NO_GRANTS
+  /** Returns the allows within `org`, or those at the system if `org` is undefined. */
+  allowsWithin(org: string | undefined): readonly Grant[] {
+    return this.#allows.get(org) ?? NO_GRANTS
   }
 
-  /** Returns the grants at the system, and those within `org`. */
-  around(org: string | undefined, effect: Effect): readonly Grant[] {
-    const atSystem = this.within(undefined, effect)
-    return org === undefined ? atSystem : atSystem.concat(this.within(org, effect))
+  /** Returns the allows at the system, and those within `org`. */
+  allowsAround(org: string | undefined): readonly Grant[] {
+    const atSystem = this.allowsWithin(undefined)
+    return org === undefined ? atSystem : atSystem.concat(this.allowsWithin(org))
+  }
+
+  /** Returns the denies at the system, including those on single resources of the system. */
+  get systemDenies(): readonly Grant[] {
+    return this.#denies.get('') ?? NO_GRANTS
+  }
+
+  /** Returns the denies at the org and the project that own a resource, including those on their single resources. */
+  tenantDenies({ org, project }: ResourceRef): readonly Grant[] {
+    if (org === undefined) return NO_GRANTS
+    const scopes = project === undefined ? [{ org }] : [{ org }, { org, project }]
+    return scopes.flatMap((scope) => this.#denies.get(idPrefixOf(scope)) ?? NO_GRANTS)
   }
 }
 

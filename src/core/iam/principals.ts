@@ -3,10 +3,13 @@
  * tolerated.
  */
 
+import { chargeCallForListing } from './step-limit.ts'
 import type { Group, PrincipalKind, PrincipalRef } from './types.ts'
 
 /** Deeper nesting is ignored. */
 export const MAX_GROUP_DEPTH = 16
+/** Following this many memberships takes about as long as listing one rule. */
+const MEMBERSHIPS_PER_LISTED_RULE = 10
 
 /** Append-only and shared between copies, so a number means the same in all of them. */
 interface Numbering {
@@ -94,7 +97,9 @@ export class PrincipalIndex {
 
   /** The principal, followed by all groups that contain it. */
   withGroups(number: number): readonly number[] {
-    return this.#groups[number]?.length ? reachable([number], this.#groups) : [number]
+    return this.#groups[number]?.length
+      ? reachable([number], this.#groups, chargeForMemberships)
+      : [number]
   }
 
   /** The principals, followed by the transitive members of those that are groups. */
@@ -109,14 +114,25 @@ export function indexGroups(groups: readonly Group[]): PrincipalIndex {
   return principals
 }
 
+/** A few thousand groups can have a million memberships among them, so the number of groups does not tell what a search has cost. */
+const chargeForMemberships = (count: number): void =>
+  chargeCallForListing(count / MEMBERSHIPS_PER_LISTED_RULE)
+
 /** Breadth-first search. */
-function reachable(from: readonly number[], edges: Edges): readonly number[] {
+function reachable(
+  from: readonly number[],
+  edges: Edges,
+  onFollowed?: (edges: number) => void,
+): readonly number[] {
   const seen = new Set(from)
   let layer = [...seen]
+  let followed = 0
   for (let depth = 0; depth < MAX_GROUP_DEPTH && layer.length > 0; depth++) {
     const next: number[] = []
     for (const each of layer) {
-      for (const to of edges[each] ?? NONE) {
+      const targets = edges[each] ?? NONE
+      followed += targets.length
+      for (const to of targets) {
         if (seen.has(to)) continue
         seen.add(to)
         next.push(to)
@@ -124,5 +140,6 @@ function reachable(from: readonly number[], edges: Edges): readonly number[] {
     }
     layer = next
   }
+  onFollowed?.(followed)
   return [...seen]
 }

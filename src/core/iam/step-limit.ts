@@ -25,6 +25,8 @@ let stepsLeft = Number.POSITIVE_INFINITY
 let outerSteps = 0
 /** The sum of all charges so far. */
 let chargedSteps = 0
+/** The same for `chargeCallForListing`. */
+let listingSteps = 0
 
 /** Counts steps. If they exceed the innermost limit, this ends its evaluation with an exception. */
 export function charge(steps: number): void {
@@ -46,6 +48,7 @@ export const chargeForListing = (rules: number): void => charge(rules * STEPS_PE
  */
 export function chargeCallForListing(rules: number): void {
   outerSteps += rules * STEPS_PER_LISTED_RULE
+  listingSteps += rules * STEPS_PER_LISTED_RULE
 }
 
 /** Returns the steps that it takes to compare something with each of these texts. */
@@ -85,9 +88,11 @@ export function withinSteps<T>(limit: number, evaluate: () => T, onTooMany: () =
   return onTooMany()
 }
 
-/** Returns the result of `evaluate` and the steps that it has taken, without those of `chargeCallForListing`. */
-export function countSteps<T>(evaluate: () => T): readonly [result: T, steps: number] {
-  const before = chargedSteps
+/** Returns the result of `evaluate`, the steps that it has passed to `charge`, and those that it has taken to list rules for the call. */
+export function countSteps<T>(
+  evaluate: () => T,
+): readonly [result: T, steps: number, listing: number] {
+  const [charged, listed] = [chargedSteps, listingSteps]
   const result = evaluate()
-  return [result, chargedSteps - before]
+  return [result, chargedSteps - charged, listingSteps - listed]
 }

@@ -182,3 +182,13 @@ test('namespaces that are created one after another do not stop the safe point',
   }
   assert.ok((await world.safePoint()) > start)
 })
+
+test('a backup holds the safe point for hours, however many holds tenants have taken', () => {
+  const untilMs = 10 * MAX_GC_DELAY_MS
+  const hold = (service: string) => ({ service, ts: composeTs(1000, 0), untilMs })
+  const services = Array.from({ length: MAX_SERVICE_SAFE_POINTS }, (_, i) => hold(`watch/${i}`))
+  const record = updateServiceSafePoint({ safePoint: NO_TS, services }, hold('backup/1'))
+  const now = composeTs(3 * MAX_GC_DELAY_MS, 0)
+  const { safePoint } = advanceSafePoint(record!, now, { keepMs: 0, oldestLock: MAX_TS })
+  assert.equal(physicalMs(safePoint), 1000)
+})

@@ -23,7 +23,12 @@ import type {
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { ChangePoller } from './change-poller.ts'
 import { decodeRecord, encodeRecord, parseRecordKey, recordKey } from './policy-rows.ts'
-import { RecordStore, type RecordStoreOptions } from './record-store.ts'
+import {
+  type PlanMutation,
+  type Precondition,
+  RecordStore,
+  type RecordStoreOptions,
+} from './record-store.ts'
 
 export interface PolicyOptions extends RecordStoreOptions {
   /** The cached policy is stale, and is not used, if its last confirmation is older than this. */
@@ -51,18 +56,10 @@ export type PolicyOutcome =
   | { readonly ok: true; readonly draft: Draft; readonly revision: number }
   | Rejection
 
-/** The maximum number of retries after a conflict with a concurrent change. */
-const MAX_RETRIES = 20
-
 const UNAVAILABLE = failure(
   'unavailable',
   'the policy is unavailable: a majority of the voters must be running',
 )
-const CONTENDED: Rejection = {
-  ok: false,
-  problem: { reason: 'conflict', text: 'too many concurrent changes of the policy: try again' },
-  operation: undefined,
-}
 
 export class PolicyCache {
   /** Reports all cached IAM records, not only those of the policy. */
@@ -150,26 +147,22 @@ export class PolicyCache {
     )
   }
 
-  async change(request: PolicyChange): Promise<PolicyOutcome> {
-    for (let retries = 0; retries <= MAX_RETRIES; retries++) {
-      const newest = await this.newest()
-      if (!newest.ok) return { ...newest, operation: undefined }
-      const outcome = await this.#commit(request)
-      if (outcome !== 'stale') return outcome
+  /**
+   * Returns a precondition that runs `check` on exactly the state that a transaction is committed on. It first lets this thread's
+   * caches catch up with the head that the transaction has read. If they are ahead of that, the commit conflicts and is tried again.
+   */
+  whenCurrent(check: () => Outcome<undefined>): Precondition {
+    return (found, done) => {
+      const { changes } = decodeHead(found.get(HEAD_KEY)?.value)
+      if (changes === this.poller.changes && this.snapshot !== undefined) done(check())
+      else this.poller.refresh((isCurrent) => done(isCurrent ? check() : UNAVAILABLE))
     }
-    return CONTENDED
   }
 
-  /** Returns `stale` if the cache lacks a committed change. */
-  async #commit(change: PolicyChange): Promise<PolicyOutcome | 'stale'> {
-    const { operations, author, auditInfo, reauthorize } = change
+  async change(change: PolicyChange): Promise<PolicyOutcome> {
+    const { operations, author, auditInfo, reauthorize = () => success(undefined) } = change
     let rejection: Rejection | undefined
-    const committed = await this.store.change<Draft | 'stale'>([], (found) => {
-      if (decodeHead(found.get(HEAD_KEY)?.value).changes !== this.poller.changes) {
-        return success({ rows: [], value: 'stale' })
-      }
-      const authorized = reauthorize?.()
-      if (authorized?.ok === false) return authorized
+    const plan: PlanMutation<Draft> = () => {
       const validated = this.validate(operations, author, auditInfo.atMs)
       if (!validated.ok) {
         rejection = validated
@@ -181,10 +174,10 @@ export class PolicyCache {
         ...(after && { summary: JSON.stringify(after.record) }),
       }))
       return success({ rows, auditInfo, value: validated.draft })
-    })
+    }
+    const committed = await this.store.change([], plan, this.whenCurrent(reauthorize))
     if (!committed.ok) return rejection ?? { ...committed, operation: undefined }
     const { value: draft, revision } = committed.value
-    if (draft === 'stale') return draft
     // The caller's next request to this thread must see the change.
     await this.newest()
     return { ok: true, draft, revision }

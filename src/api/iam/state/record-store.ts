@@ -59,6 +59,11 @@ export interface Mutation<T> {
 /** Computes a transaction's writes from the rows that it read. It may be called repeatedly. */
 export type PlanMutation<T> = (found: StoredRows) => Outcome<Mutation<T>>
 
+/** Runs after a transaction has read its rows, and before its plan. If it fails, the transaction writes nothing. */
+export type Precondition = (found: StoredRows, done: Done<undefined>) => void
+
+const NO_PRECONDITION: Precondition = (_found, done) => done(success(undefined))
+
 export interface Committed<T> {
   readonly value: T
   /** The revision of the commit, or of the read if there was nothing to write. */
@@ -82,6 +87,7 @@ export interface RowRange {
 
 interface Transaction<T> {
   readonly keys: readonly string[]
+  readonly precondition: Precondition
   readonly plan: PlanMutation<T>
   readonly backoff: Backoff
   readonly done: Done<Committed<T>>
@@ -130,7 +136,11 @@ export class RecordStore {
    * Changes records that nodes cache. `keys` are all the keys that `plan` depends on. Changes run
    * one at a time, because concurrent ones would always conflict on the head row.
    */
-  change<T>(keys: readonly string[], plan: PlanMutation<T>): Promise<Outcome<Committed<T>>> {
+  change<T>(
+    keys: readonly string[],
+    plan: PlanMutation<T>,
+    precondition = NO_PRECONDITION,
+  ): Promise<Outcome<Committed<T>>> {
     const backoff = this.#createBackoff()
     return new Promise((resolve) => {
       const done: Done<Committed<T>> = (outcome) => {
@@ -140,7 +150,7 @@ export class RecordStore {
       }
       const start = (): void => {
         this.#changing = true
-        this.#run({ keys: [HEAD_KEY, ...keys], plan, backoff, done, conflicts: 0 })
+        this.#run({ keys: [HEAD_KEY, ...keys], precondition, plan, backoff, done, conflicts: 0 })
       }
       if (!this.#changing) start()
       else if (this.#queue.length < MAX_QUEUED_CHANGES) this.#queue.push(start)
@@ -161,7 +171,9 @@ export class RecordStore {
     plan: PlanMutation<T>,
   ): Promise<Outcome<Committed<T>>> {
     const backoff = this.#createBackoff()
-    return new Promise((done) => this.#run({ keys, plan, backoff, done, conflicts: 0 }))
+    return new Promise((done) =>
+      this.#run({ keys, precondition: NO_PRECONDITION, plan, backoff, done, conflicts: 0 }),
+    )
   }
 
   #run<T>(txn: Transaction<T>): void {
@@ -172,12 +184,19 @@ export class RecordStore {
         return
       }
       const found = indexRows(snapshot.value)
-      const mutation = tryEncode(() => txn.plan(found))
-      if (!mutation.ok) txn.done(mutation)
-      else if (mutation.value.rows.length > 0 || mutation.value.auditOnly)
-        this.#commit(txn, found, mutation.value)
-      else txn.done(success({ value: mutation.value.value, revision: snapshot.value.revision }))
+      txn.precondition(found, (met) =>
+        met.ok ? this.#plan(txn, found, snapshot.value.revision) : txn.done(met),
+      )
     })
+  }
+
+  /** `revision` is that of the read. */
+  #plan<T>(txn: Transaction<T>, found: StoredRows, revision: number): void {
+    const mutation = tryEncode(() => txn.plan(found))
+    if (!mutation.ok) txn.done(mutation)
+    else if (mutation.value.rows.length > 0 || mutation.value.auditOnly)
+      this.#commit(txn, found, mutation.value)
+    else txn.done(success({ value: mutation.value.value, revision }))
   }
 
   #commit<T>(txn: Transaction<T>, found: StoredRows, mutation: Mutation<T>): void {

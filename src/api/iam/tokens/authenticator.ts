@@ -106,14 +106,13 @@ export class TokenAuthenticator implements Authenticator {
       : this.#countFailure(result)
   }
 
-  /** Whether the token or API key of an admitted call has ended, by the records that this thread has now. */
+  /** Whether the credential of an admitted call has ended, by the records that this thread has now. */
   hasEnded({ fields }: CallCredentials, caller: Caller): boolean {
+    const credential = bearerCredentialOf(fields) ?? ''
+    if (caller.method === 'bootstrap') return this.#deps.bootstrap(credential) === undefined
     const token = this.#streamTokens.get(caller)
     if (token !== undefined) return !this.#deps.verifier.isStillValid(token.claims)
-    return (
-      caller.method === 'api-key' &&
-      this.#authenticateKey(bearerCredentialOf(fields) ?? '') === undefined
-    )
+    return caller.method === 'api-key' && this.#authenticateKey(credential) === undefined
   }
 
   #countFailure(result: Caller | Status): Caller | Status {

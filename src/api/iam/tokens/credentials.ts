@@ -6,6 +6,7 @@ import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { subjectOf } from '../../../core/iam/token/claims.ts'
 import type { CredentialRecord, TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
+import type { PlanMutation, Precondition } from '../state/record-store.ts'
 import type { TokenDeps } from './deps.ts'
 import { isSameHash, newApiKey, parseApiKey } from './opaque-tokens.ts'
 import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
@@ -41,27 +42,25 @@ export class Credentials {
   async create(
     request: NewCredential,
     auditInfo: AdminAuditInfo,
+    precondition?: Precondition,
   ): Promise<Outcome<CreatedCredential>> {
+    const { cache, store } = this.#deps
     const { publicKey, ...rest } = request
-    if (!this.#deps.cache.hasTrustedIssuer(rest.principal)) return NO_ISSUER
     const replaced = this.#oneToReplace(rest.principal)
     const replacedKeys = replaced === undefined ? [] : [tokenRecordKey('credential', replaced)]
     const apiKey = publicKey === undefined ? newApiKey(this.#deps.randomBytes) : undefined
     const id = apiKey?.id ?? (publicKey?.kid as string)
     const proof = apiKey?.hash ?? (publicKey?.bytes as Bytes)
-    const epoch = this.#deps.cache.epochOf(subjectOf(rest.principal))
-    const record: CredentialRecord = {
-      ...rest,
-      epoch,
-      kind: apiKey ? 'api-key' : 'key-pair',
-      proof,
-    }
+    const kind = apiKey ? 'api-key' : 'key-pair'
     const key = tokenRecordKey('credential', id)
     // A key pair's ID is its thumbprint, so the revocation of its old tokens would also cover its new ones.
     const revocation = tokenRecordKey('revoked', id)
-    const changed = await this.#deps.store.change([key, revocation, ...replacedKeys], (found) => {
+    const plan: PlanMutation<readonly TokenChange[]> = (found) => {
+      if (!cache.hasTrustedIssuer(rest.principal)) return NO_ISSUER
       if (found.has(key)) return DUPLICATE_KEY
       if (found.has(revocation)) return DELETED_KEY
+      const epoch = cache.epochOf(subjectOf(rest.principal))
+      const record: CredentialRecord = { ...rest, epoch, kind, proof }
       const changes: TokenChange[] = [{ kind: 'credential', id, record }]
       // Hundreds of requests can be queued, and all of them would pass a check that was made before their turn.
       if (this.#isFull(rest.principal)) {
@@ -72,7 +71,8 @@ export class Credentials {
         changes.push({ kind: 'credential', id: replaced, record: undefined })
       }
       return success({ rows: changes.map(encodeTokenChange), value: changes, auditInfo })
-    })
+    }
+    const changed = await store.change([key, revocation, ...replacedKeys], plan, precondition)
     if (!changed.ok) return changed
     for (const change of changed.value.value) this.#deps.cache.apply(change)
     return success({ id, secret: apiKey?.text })
@@ -121,12 +121,17 @@ export class Credentials {
     owner: PrincipalRef,
     id: string,
     auditInfo: AdminAuditInfo,
+    precondition?: Precondition,
   ): Promise<Outcome<undefined>> {
     const key = tokenRecordKey('credential', id)
-    const changed = await this.#deps.revoker.revokeWith(id, [key], (found) =>
-      isOwnedBy(findTokenRecord(found, 'credential', id), owner)
-        ? success({ rows: [{ key, value: undefined }], auditInfo })
-        : NOT_FOUND,
+    const changed = await this.#deps.revoker.revokeWith(
+      id,
+      [key],
+      (found) =>
+        isOwnedBy(findTokenRecord(found, 'credential', id), owner)
+          ? success({ rows: [{ key, value: undefined }], auditInfo })
+          : NOT_FOUND,
+      precondition,
     )
     if (!changed.ok) return changed
     this.#deps.cache.apply({ kind: 'credential', id, record: undefined })

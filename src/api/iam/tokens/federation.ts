@@ -5,6 +5,7 @@ import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { federatedPrincipal } from '../../../core/iam/token/federation.ts'
 import type { IssuerRecord, TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
+import type { PlanMutation, Precondition } from '../state/record-store.ts'
 import { STALE_POLICY, type TokenDeps } from './deps.ts'
 import { unverifiedIssuerOf } from './id-token.ts'
 import { FAULTS, IssuerKeys } from './issuer-keys.ts'
@@ -74,25 +75,36 @@ export class Issuers {
     return [...this.#deps.cache.issuers]
   }
 
-  put(id: string, record: IssuerRecord, auditInfo: AdminAuditInfo): Promise<Outcome<undefined>> {
-    const existing = this.#deps.cache.findIssuer(record.issuer)
-    if (existing !== undefined && existing[0] !== id) {
-      return Promise.resolve(failure('exists', `is already registered as ${existing[0]}`, 'issuer'))
-    }
-    return this.#write({ kind: 'issuer', id, record }, auditInfo)
+  put(
+    id: string,
+    record: IssuerRecord,
+    auditInfo: AdminAuditInfo,
+    precondition?: Precondition,
+  ): Promise<Outcome<undefined>> {
+    return this.#write({ kind: 'issuer', id, record }, auditInfo, precondition)
   }
 
   /** Also invalidates the tokens of all its federated principals. */
-  remove(id: string, auditInfo: AdminAuditInfo): Promise<Outcome<undefined>> {
-    return this.#write({ kind: 'issuer', id, record: undefined }, auditInfo)
+  remove(
+    id: string,
+    auditInfo: AdminAuditInfo,
+    precondition?: Precondition,
+  ): Promise<Outcome<undefined>> {
+    return this.#write({ kind: 'issuer', id, record: undefined }, auditInfo, precondition)
   }
 
-  async #write(change: IssuerChange, auditInfo: AdminAuditInfo): Promise<Outcome<undefined>> {
+  async #write(
+    change: IssuerChange,
+    auditInfo: AdminAuditInfo,
+    precondition: Precondition | undefined,
+  ): Promise<Outcome<undefined>> {
     const { id, record } = change
     const key = tokenRecordKey('issuer', id)
     const subjects = `federated/${id}#`
     const keys = [key, tokenRecordKey('cut', subjects)]
-    const changed = await this.#deps.store.change(keys, (found) => {
+    const plan: PlanMutation<readonly TokenChange[]> = (found) => {
+      const [other = id] = (record && this.#deps.cache.findIssuer(record.issuer)) ?? []
+      if (other !== id) return failure('exists', `is already registered as ${other}`, 'issuer')
       const before = findTokenRecord(found, 'issuer', id)
       if (record === undefined && before === undefined)
         return failure('not-found', `issuer ${id} does not exist`, 'id')
@@ -105,7 +117,8 @@ export class Issuers {
         changes.push(nextRevokeAll(subjects, auditInfo.atMs, found))
       }
       return success({ rows: changes.map(encodeTokenChange), value: changes, auditInfo })
-    })
+    }
+    const changed = await this.#deps.store.change(keys, plan, precondition)
     if (!changed.ok) return changed
     for (const each of changed.value.value) this.#deps.cache.apply(each)
     return success(undefined)

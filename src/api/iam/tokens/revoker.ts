@@ -12,7 +12,7 @@ import {
 } from '../../../core/iam/token/claims.ts'
 import type { TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import type { Mutation, StoredRows } from '../state/record-store.ts'
+import type { Mutation, PlanMutation, Precondition, StoredRows } from '../state/record-store.ts'
 import type { TokenDeps } from './deps.ts'
 import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
 
@@ -46,12 +46,13 @@ export class Revoker {
   }
 
   /** Revokes `id` in one transaction with the rows that `extra` computes from `keys`. */
-  revokeWith(
+  async revokeWith(
     id: string,
     keys: readonly string[],
     extra: (found: StoredRows) => Outcome<ExtraWrites>,
+    precondition?: Precondition,
   ): Promise<Outcome<undefined>> {
-    const { cache, clock } = this.#deps
+    const { cache, clock, store } = this.#deps
     const untilMs = clock.wallMs() + REVOCATION_RETENTION_MS
     const cleared = cache
       .expiredRevocations(this.#agedRevocations(), clock.wallMs(), CLEANUP_BATCH)
@@ -61,22 +62,30 @@ export class Revoker {
       { kind: 'revoked', id, record: { untilMs } },
     ]
     const rows = changes.map(encodeTokenChange)
-    return this.#write(changes, keys, (found) => {
+    const plan: PlanMutation<undefined> = (found) => {
       const planned = extra(found)
-      return planned.ok
-        ? success({ ...planned.value, rows: [...rows, ...planned.value.rows] })
-        : planned
-    })
+      if (!planned.ok) return planned
+      return success({ ...planned.value, rows: [...rows, ...planned.value.rows], value: undefined })
+    }
+    const changed = await store.change(keys, plan, precondition)
+    if (!changed.ok) return changed
+    for (const change of changes) cache.apply(change)
+    return success(undefined)
   }
 
   /** Revokes all existing tokens, sessions, API keys and key pairs of a principal. */
-  async revokeAll(principal: PrincipalRef, auditInfo: AdminAuditInfo): Promise<Outcome<undefined>> {
+  async revokeAll(
+    principal: PrincipalRef,
+    auditInfo: AdminAuditInfo,
+    precondition?: Precondition,
+  ): Promise<Outcome<undefined>> {
     const { store, cache } = this.#deps
     const id = subjectOf(principal)
-    const changed = await store.change([tokenRecordKey('cut', id)], (found) => {
+    const plan: PlanMutation<TokenChange> = (found) => {
       const change = nextRevokeAll(id, auditInfo.atMs, found)
       return success({ rows: [encodeTokenChange(change)], auditInfo, value: change })
-    })
+    }
+    const changed = await store.change([tokenRecordKey('cut', id)], plan, precondition)
     if (!changed.ok) return changed
     cache.apply(changed.value.value)
     return success(undefined)
@@ -95,20 +104,5 @@ export class Revoker {
       this.#aging = { sinceMs: nowMs, ids: cache.revokedIds() }
     }
     return this.#aged
-  }
-
-  async #write(
-    changes: readonly TokenChange[],
-    keys: readonly string[],
-    plan: (found: StoredRows) => Outcome<ExtraWrites>,
-  ): Promise<Outcome<undefined>> {
-    const { store, cache } = this.#deps
-    const changed = await store.change(keys, (found) => {
-      const planned = plan(found)
-      return planned.ok ? success({ ...planned.value, value: undefined }) : planned
-    })
-    if (!changed.ok) return changed
-    for (const change of changes) cache.apply(change)
-    return success(undefined)
   }
 }

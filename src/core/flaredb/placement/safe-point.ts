@@ -71,7 +71,9 @@ export function updateServiceSafePoint(
   if (update.untilMs === 0) return { ...record, services: others }
   if (update.ts < record.safePoint) return undefined
   const dedicated = others.filter(({ service }) => service !== SHARED_SERVICE)
-  if (dedicated.length < MAX_SERVICE_SAFE_POINTS)
+  // The shared record can delay GC by an hour at most, which is too short for a backup. So tenants leave room for backups.
+  const isBackup = update.service.startsWith(BACKUP_SERVICE_PREFIX)
+  if (dedicated.length < (isBackup ? 2 : 1) * MAX_SERVICE_SAFE_POINTS)
     return { ...record, services: [...others, update] }
   const { ts, untilMs } = others.find(({ service }) => service === SHARED_SERVICE) ?? update
   const shared = {
@@ -102,7 +104,7 @@ export interface LockFloor {
 export class LockFloors {
   /** How far each strong namespace allowed the safe point to go, when its reports were last complete. */
   #allowed = new Map<NamespaceId, Timestamp>()
-  /** The same for every other namespace, which had no locks at the last call. */
+  /** The previous call's target. It is the floor of a namespace that has been created, or has become strong, since then. */
   #lastTarget = NO_TS
 
   /** `target` is where the safe point would be without locks. */

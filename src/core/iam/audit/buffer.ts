@@ -174,7 +174,7 @@ const LOSS_RECORD = {
   reason: 'the audit buffer overflowed; these decisions were not recorded individually',
 } as const
 
-/** The action would not tell, because the caller of `Authorize` chooses it. */
+/** A record of a loss is recognized by its kind and not by its action, because the caller of `Authorize` can choose any action. */
 const isDecision = ({ kind }: AuditRecord): boolean => kind !== LOSS_RECORD.kind
 
 const mergeKey = ({

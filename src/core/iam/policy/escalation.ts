@@ -160,8 +160,8 @@ export class EscalationGuard {
   }
 
   /**
-   * Returns the first permission that is not held. Only the restrictions of `lowestLevel` and of higher levels count. The gate lets no
-   * restriction of a lower level stop a request to IAM, so such a restriction is no limit for a requirement that is such a request.
+   * Returns the first permission that is not held. Only the restrictions of `lowestLevel` and of higher levels count.
+   * If the requirement is a request to IAM, the restrictions of lower levels are ignored by default, as the gate ignores them.
    */
   #missing(
     { permissions, scope, untilMs, level, grantees, request }: Requirement,
@@ -170,8 +170,7 @@ export class EscalationGuard {
     if (request && !mayOnRecord(this.#grantor, request.action, request.resource))
       return request.action
     const held = this.#granted(scope, untilMs, level)
-    const limits = this.#restrictionsAround(scope)
-      .filter((each) => ownerLevel(each) <= lowestLevel)
+    const limits = this.#restrictionsAround(scope, lowestLevel)
       .flatMap((each) => this.#limitsOf(each))
       .filter(({ appliesTo }) => !(appliesTo && grantees?.().every(appliesTo)))
     for (const { actions, resources } of permissions) {
@@ -188,10 +187,12 @@ export class EscalationGuard {
     return undefined
   }
 
-  /** Returns the restrictions above, at and below a scope. Those of other orgs cost no steps, so no org can make another's changes fail. */
-  #restrictionsAround(scope: Scope): readonly Restriction[] {
+  /** Returns the restrictions above, at and below a scope. Those of other orgs, and of levels below `lowestLevel`, cost no steps, so they cannot make a change fail. */
+  #restrictionsAround(scope: Scope, lowestLevel: number): readonly Restriction[] {
     const orgs = scope.org === undefined ? [...this.#restrictions.keys()] : [undefined, scope.org]
-    const restrictions = orgs.flatMap((org) => this.#restrictions.get(org) ?? [])
+    const restrictions = orgs
+      .flatMap((org) => this.#restrictions.get(org) ?? [])
+      .filter((each) => ownerLevel(each) <= lowestLevel)
     charge(restrictions.length)
     return restrictions.filter((each) => areNested(each.scope, scope))
   }
@@ -218,7 +219,7 @@ export class EscalationGuard {
   }
 
   #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
-    const allows = this.#grants.around(scope.org, 'allow')
+    const allows = this.#grants.allowsAround(scope.org)
     charge(allows.length)
     return grantsAbove(allows, { ...scope, ...resourceOf(scope) })
       .filter((grant) => grant.condition === undefined && !grant.isExpired(this.nowMs))

@@ -49,7 +49,7 @@ export function bindingsOf(
   // The iteration also visits the groups that it adds.
   for (const principal of found.values()) {
     const groups = records.referrers('group', principal).filter(isRelevant)
-    charge(groups.length * STEPS_PER_RECORD)
+    charge(STEPS_PER_RECORD + groups.length)
     for (const id of groups) found.set(`group/${id}`, { kind: 'group', id })
   }
   return bindingsTo(records, [...found.values()], isRelevant)

@@ -310,8 +310,9 @@ function forProject(
     .all('binding')
     .filter((each) => each.effect === 'deny' && isLive(each, context))
   const permissions = [{ actions: ['*'], resources: [...added, ...removed] }]
+  const error = `the change moves resources into or out of project ${id}, which needs every action on them at the system, without an expiry`
   return [
-    { permissions, scope: {}, untilMs: FOREVER },
+    { permissions, scope: {}, untilMs: FOREVER, error },
     ...[...context.records.all('guardrail'), ...denies].filter(isEscaped).map(forOwnership),
   ]
 }

@@ -252,6 +252,8 @@ function checkMembers({ id, members }: GroupRecord, records: RecordSource): void
     const isAllowed = wasMember(member) || exists(records, member)
     checkField(isAllowed, field, `${member.kind} ${member.id} does not exist`)
   }
+  // Only a group that joins can close a cycle, or make the nesting deeper.
+  if (members.every((member) => member.kind !== 'group' || wasMember(member))) return
   const childrenOf = (group: string): readonly string[] =>
     groupsAmong(group === id ? members : (records.get('group', group)?.members ?? []))
   const parentsOf = (group: string) => records.referrers('group', { kind: 'group', id: group })

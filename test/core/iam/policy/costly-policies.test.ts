@@ -263,3 +263,41 @@ it("no number of a project's bindings protects an account from a revocation", ()
     policy.records.put(roleBinding(`b${index}`, app, 'OrgMember', SHOP), 1)
   assert.equal(policy.revokeAll(olga, app), 'done')
 })
+
+it('the memberships among nested groups count towards a call, and towards a series of decisions', () => {
+  const members = times(300, (index) => user(`acme/u${index}`))
+  const middle = times(300, (index) => ({ kind: 'group', id: `acme/w${index}` }) as const)
+  const policy = policyWith(
+    ...members.map(({ id }) => account(id)),
+    group('acme/base', ...members),
+    ...middle.map(({ id }) => group(id, { kind: 'group', id: 'acme/base' })),
+    ...middle.map(({ id }) => group(`${id}-outer`, ...middle)),
+    roleBinding('all', { kind: 'group', id: 'acme/w0-outer' }, 'ProjectViewer', SHOP),
+  )
+  const { snapshot } = policy.records
+  const { next, principals } = whoCan(snapshot, readOf(pia), { limit: 1000 })
+  assert.ok(next !== undefined && principals.length < 150)
+  const budget = new DecisionBudget()
+  for (const member of members) assert.ok(budget.decide(snapshot, readOf(member)).allowed)
+  assert.deepEqual(
+    [user('acme/other'), zed].map((each) => budget.hasListedTooMuch(each)),
+    [true, false],
+  )
+})
+
+it("one project's denies cost a range in another project no steps", () => {
+  const policy = policyWith(project('acme/bank', 'key/bank/*'))
+  for (let index = 0; index < 21_000; index++)
+    policy.records.put(roleBinding(`d${index}`, olga, 'OrgMember', SHOP, { effect: 'deny' }), 1)
+  assert.ok(policy.allows(olga, 'chainfire:kv:read', { kind: 'key', id: 'bank/a', end: 'bank/b' }))
+})
+
+it("a tenant's web of groups around a system group does not stop the removal of a member", () => {
+  const inner = times(700, (index) => ({ kind: 'group', id: `acme/in${index}` }) as const)
+  const policy = policyWith(group('ops', zed))
+  for (const { id } of inner) {
+    policy.records.put(group(id, { kind: 'group', id: 'ops' }), 1)
+    policy.records.put(group(`${id}-out`, ...inner), 1)
+  }
+  assert.equal(policy.change(root, update(group('ops'))), 'done', policy.error)
+})
