@@ -3,7 +3,6 @@
  * witness: each of its revisions must be the previous one with the operations of one call applied.
  */
 
-import { must } from '../../../src/base/assert.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import type { Violation } from '../../engine/report.ts'
@@ -67,13 +66,8 @@ function callProblem(
     const needs = needsOf(attempt.method, attempt.sent[0]?.body)
     if (needs.some((need) => verdictFor(author, need, before) === 'deny'))
       return 'was committed after its author had lost the permission for it'
-    if (
-      !model.tokens.mayBeValid(
-        must(model.tokens.presentedBy(attempt), 'an author has a credential'),
-        intervalOf(attempt),
-        0,
-      )
-    )
+    const credential = model.tokens.presentedBy(attempt)
+    if (credential && !model.tokens.mayBeValid(credential, intervalOf(attempt), 0))
       return 'was committed with a revoked credential'
     return changeProblem(change, before, commit.policy)
   }

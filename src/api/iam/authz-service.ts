@@ -55,7 +55,7 @@ import type { PolicyCache } from './state/policy-cache.ts'
 
 type WatchCall = StreamingCall<WatchPolicyResponse>
 
-/** Streams the current policy revision and each later one. */
+/** Streams the current policy revision and later ones. */
 function watchPolicy(
   policy: PolicyCache,
 ): StreamingHandler<WatchPolicyRequest, WatchPolicyResponse> {

@@ -157,7 +157,7 @@ export class GrantsByOrg {
   }
 
   get hasTenantDenies(): boolean {
-    return this.#denies.keys().some((prefix) => prefix !== '')
+    return this.#denies.size > Number(this.#denies.has(''))
   }
 
   /** Returns the allows within `org`, or those at the system if `org` is undefined. */

@@ -137,8 +137,10 @@ export class ChangePoller {
       }
       for (const { value, modRevision } of changes) {
         for (const row of changeRecord.decode(value)) this.#emit(row.key, row.value, modRevision)
-        for (const listener of this.#listeners) listener.onRevision(modRevision)
       }
+      // Once for the whole page, because the gate then checks all open streams, which can take a tenth of a second.
+      const last = changes.at(-1)
+      if (last) for (const listener of this.#listeners) listener.onRevision(last.modRevision)
       this.#lastChange = known + changes.length
       if (this.#lastChange < newest) this.#catchUp(startMs, this.#lastChange)
       else this.#onConfirmed(startMs)

@@ -6,6 +6,7 @@
 import type { Problem } from '../outcome.ts'
 import { ownershipFor } from '../restrictions.ts'
 import { ESCALATION_ACTIONS } from '../rules.ts'
+import { charge } from '../step-limit.ts'
 import type { Binding } from '../types.ts'
 import { firstNew, unmatchableIn } from '../unmatchable.ts'
 import { isBuiltIn } from './built-in-roles.ts'
@@ -22,6 +23,8 @@ import {
   validateRecord,
   withinCallSteps,
 } from './validate.ts'
+
+const CHARACTERS_PER_STEP = 4
 
 export type Operation =
   | { readonly type: 'create'; readonly record: PolicyRecord }
@@ -79,6 +82,8 @@ function applyOperation(
   const id = operation.type === 'delete' ? operation.id : operation.record.record.id
   const before = findRecord(draft, kind, id)
   checkPreconditions(operation, kind, id, before, store)
+  // A small request can replace or delete hundreds of large records, and the checks read all of them.
+  if (before !== undefined) charge(JSON.stringify(before).length / CHARACTERS_PER_STEP)
   if (after !== undefined) {
     validateRecord(after, draft)
     const problem = firstNew(unmatchableIn(after), before ? unmatchableIn(before) : [])

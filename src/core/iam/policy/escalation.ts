@@ -98,7 +98,7 @@ export class EscalationGuard {
     this.#records = records
     const restrictions = [
       ...denies.filter((deny) => !deny.isExpired(grantor.nowMs)).map(({ binding }) => binding),
-      ...records.all('guardrail').filter(({ permissions }) => permissions.some(isPersonal)),
+      ...records.all('guardrail').filter(isPersonal),
     ]
     this.#restrictions = Map.groupBy(restrictions, ({ scope }) => scope.org)
   }
@@ -278,8 +278,16 @@ function denyLimit(denied: readonly Permission[]): Limit {
  * Most guardrails restrict the receiver and the grantor alike. One that tests the principal could
  * be evaded by granting.
  */
-const isPersonal = ({ condition }: Permission): boolean =>
-  condition !== undefined && testsPrincipal(condition)
+function isPersonal(guardrail: Guardrail): boolean {
+  const found =
+    personalGuardrails.get(guardrail) ??
+    guardrail.permissions.some(({ condition }) => condition && testsPrincipal(condition))
+  personalGuardrails.set(guardrail, found)
+  return found
+}
+
+/** Every change asks about every tenant's guardrails, whose conditions can be large. */
+const personalGuardrails = new WeakMap<Guardrail, boolean>()
 
 function guardrailLimits({ kind, permissions }: Guardrail, principal: PrincipalRef): Limit[] {
   const [passes, stops] = kind === 'deny' ? ['false', 'true'] : ['true', 'false']

@@ -285,6 +285,15 @@ it('the memberships among nested groups count towards a call, and towards a seri
   )
 })
 
+it('one change cannot delete hundreds of very large records', () => {
+  const large = { actions: ['a:b:c'], resources: times(100, () => `key/${'x'.repeat(4000)}`) }
+  const ids = times(150, (index) => `acme/r${index}`)
+  const policy = policyWith(...ids.map((id) => role(id, large)))
+  const deletions = ids.map((id) => remove('role', id))
+  assert.equal(policy.change(olga, ...deletions), 'invalid')
+  assert.equal(policy.change(olga, ...deletions.slice(0, 50)), 'done', policy.error)
+})
+
 it("one project's denies cost a range in another project no steps", () => {
   const policy = policyWith(project('acme/bank', 'key/bank/*'))
   for (let index = 0; index < 21_000; index++)

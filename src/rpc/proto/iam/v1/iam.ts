@@ -4058,7 +4058,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Streams the current policy revision, and each later one as this node applies it. */
+    /** Streams the current policy revision, and later ones as this node applies them. It can skip a revision that a newer one follows at once. */
     watchPolicy: {
       name: "WatchPolicy",
       requestType: WatchPolicyRequest as typeof WatchPolicyRequest,
