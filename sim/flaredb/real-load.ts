@@ -51,6 +51,17 @@ export class FlareLoad implements CheckedLoad {
     return this.#workload.history.calls.length
   }
 
+  /** Names the longest calls and the last error, to tell a stalled cluster from a slow machine. */
+  describeProgress(): string {
+    const { nowUs } = this.#host
+    const longest = this.#workload.history.calls
+      .map(({ method, invokeUs, returnUs = nowUs }) => ({ method, us: returnUs - invokeUs }))
+      .sort((a, b) => b.us - a.us)
+      .slice(0, 10)
+      .map(({ method, us }) => `${method} ${(us / 1e6).toFixed(1)} s`)
+    return `longest calls: ${longest.join(', ')}; ${this.#workload.describeProgress()}`
+  }
+
   async run(goesOn: () => boolean, isIdle: () => boolean): Promise<void> {
     const workload = this.#workload
     const { main, other } = workload.namespaces

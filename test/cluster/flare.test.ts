@@ -281,7 +281,7 @@ describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
     const awaitCalls = (goal = load.calls + CALLS_BETWEEN_KILLS) =>
       until(
         60_000,
-        () => `only ${load.calls} calls were made`,
+        () => `only ${load.calls} of ${goal} calls were made; ${load.describeProgress()}`,
         async () => load.calls >= goal,
       )
     try {
