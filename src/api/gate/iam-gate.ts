@@ -9,6 +9,7 @@ import type { Meter } from '../../base/ports.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { DecisionBudget } from '../../core/iam/decision-budget.ts'
+import { scopeOfId } from '../../core/iam/policy/records.ts'
 import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { MAX_CALL_STEPS, withinSteps } from '../../core/iam/step-limit.ts'
@@ -86,7 +87,7 @@ const TOO_COSTLY = new Status(
 /** The client opens the stream again. That is a call of its own, so other calls run between the costly checks. */
 const TOO_COSTLY_TO_RECHECK = new Status(
   Code.UNAVAILABLE,
-  'iam: unavailable: the callers of the open streams have too many groups and bindings to check them all at once; open the stream again',
+  'iam: unavailable: this org has too many groups and bindings to check all its open streams at once; open the stream again',
 )
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 const RATE_RETRY_MS = 200
@@ -221,20 +222,28 @@ export class IamGate implements Gate, Authorizer {
     return budget
   }
 
-  scopesOf(call: InterceptedCall, { action, resource }: RequiredAccess): readonly Scope[] {
-    if (!hasPrincipal(call)) return []
-    if (this.allows(call, { action, resource })) return [{}]
-    const grants = this.#policy.snapshot?.grantsByOrg(admittedCaller(call).principal)
+  scopesOf(call: InterceptedCall, required: RequiredAccess): readonly Scope[] {
+    return [...this.#allowingScopes(call, required)]
+  }
+
+  /** Yields the scopes of `scopesOf` one org at a time, and those of the caller's own org first. */
+  *#allowingScopes(call: InterceptedCall, { action, resource }: RequiredAccess): Generator<Scope> {
+    const { snapshot } = this.#policy
+    if (snapshot === undefined || !hasPrincipal(call)) return
     const isAllowed = (scope: Scope): boolean =>
       this.allows(call, { action, resource: { ...resource, ...scope } })
+    if (isAllowed({})) return yield {}
+    const { principal } = admittedCaller(call)
+    const grants = snapshot.grantsOf(principal)
+    const home = scopeOfId(principal.id).org
+    const orgs = [...grants.orgs].sort((a, b) => Number(b === home) - Number(a === home))
     // Any org can bind roles to the caller. Each has its own limit, so that its rules cannot use up the steps of the others.
-    return (grants?.tenantScopes ?? []).flatMap((ofOrg) =>
-      withinSteps(
+    for (const org of orgs)
+      yield* withinSteps(
         MAX_STEPS_PER_ORG,
-        () => ofOrg.filter(isAllowed),
+        () => grants.scopesWithin(org).filter(isAllowed),
         () => [],
-      ),
-    )
+      )
   }
 
   /**
@@ -245,7 +254,7 @@ export class IamGate implements Gate, Authorizer {
     const { action, resource } = required
     const last = this.#lastScopes.get(call)
     if (last && this.allows(call, { action, resource: { ...resource, ...last } })) return last
-    const [found] = this.scopesOf(call, required)
+    const [found] = this.#allowingScopes(call, required)
     if (found !== undefined) this.#lastScopes.set(call, found)
     return found
   }
@@ -267,11 +276,7 @@ export class IamGate implements Gate, Authorizer {
   /** Also at once when the policy or a token changes. */
   #recheckStreams(isDue?: (call: InterceptedCall) => boolean): void {
     const how = { isRecheck: true, budget: new DecisionBudget() }
-    const check = (call: InterceptedCall) =>
-      how.budget.hasListedTooMuch(admittedCaller(call).principal)
-        ? TOO_COSTLY_TO_RECHECK
-        : this.#authenticate(call, how)
-    this.#streams.recheck(check, isDue)
+    this.#streams.recheck((call) => this.#authenticate(call, how), isDue)
   }
 
   #toRequest(
@@ -357,6 +362,7 @@ export class IamGate implements Gate, Authorizer {
     const decideAll = (): Rejection => {
       for (const access of required) {
         const query = this.#toRequest(call, access, nowMs)
+        if (isRecheck && budget?.hasListedTooMuch(query)) return TOO_COSTLY_TO_RECHECK
         const decision = budget ? budget.decide(snapshot, query) : decide(snapshot, query)
         if (!decision.allowed) {
           if (mayLackGrant) return UNCONFIRMED

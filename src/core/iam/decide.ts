@@ -12,6 +12,7 @@
  * from the system down. A request whose evaluation takes too many steps is denied (see `step-limit.ts`).
  */
 
+import { NO_ROWS } from './grants.ts'
 import { isAction, isResource } from './pattern.ts'
 import { isLastingAdministration } from './policy/built-in-roles.ts'
 import {
@@ -58,7 +59,7 @@ export function decide(
 const mustDecide = (snapshot: Snapshot, { principal, action }: AuthorizationRequest): boolean =>
   isIamAction(action) &&
   snapshot
-    .grantsByOrg(principal)
+    .grantsOf(principal)
     .allowsWithin(undefined)
     .some(({ binding }) => isLastingAdministration(binding))
 
@@ -70,7 +71,8 @@ function evaluate(snapshot: Snapshot, request: AuthorizationRequest): Decision {
   const isSlow = isIam || request.resource.end !== undefined
   const guardrail = isSlow ? findGuardrailSlow(snapshot, request) : findGuardrail(snapshot, request)
   if (guardrail !== undefined) return guardrail.decision(revision)
-  const rowOffset = snapshot.offsetOf(request.principal)
+  // IAM's own actions do not use the table.
+  const rowOffset = isIam ? NO_ROWS : snapshot.offsetOf(request.principal, request.resource.org)
   hashScopePath(request.resource, scratchHashes)
   const deny = isSlow
     ? findDenySlow(snapshot, request)

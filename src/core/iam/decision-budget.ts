@@ -8,11 +8,10 @@
  */
 
 import { decide } from './decide.ts'
-import { scopeOfId } from './policy/records.ts'
 import type { Snapshot } from './snapshot.ts'
 import { countSteps, MAX_CALL_STEPS, MAX_DECISION_STEPS } from './step-limit.ts'
 import { subjectOf } from './token/claims.ts'
-import type { AuthorizationRequest, Decision, PrincipalRef } from './types.ts'
+import type { AuthorizationRequest, Decision } from './types.ts'
 
 const ORDINARY_STEPS = 1000
 
@@ -22,33 +21,28 @@ const ORDINARY_LISTING_STEPS = 5000
 export class DecisionBudget {
   /** The steps beyond the ordinary ones that each org or principal has used. */
   readonly #used = new Map<string, number>()
-  /** The same for finding the groups and bindings of principals, by their origin. */
+  /** The same for finding the groups and bindings of principals. */
   readonly #listed = new Map<string, number>()
 
   decide(snapshot: Snapshot, request: AuthorizationRequest): Decision {
-    const payer = request.resource.org ?? subjectOf(request.principal)
+    const payer = payerOf(request)
     const used = this.#used.get(payer) ?? 0
     const limit = used < MAX_CALL_STEPS ? MAX_DECISION_STEPS : ORDINARY_STEPS
     const [decision, steps, listing] = countSteps(() => decide(snapshot, request, limit))
     if (steps > ORDINARY_STEPS) this.#used.set(payer, used + steps - ORDINARY_STEPS)
-    if (listing > ORDINARY_LISTING_STEPS) {
-      const origin = originOf(request.principal)
-      this.#listed.set(origin, (this.#listed.get(origin) ?? 0) + listing - ORDINARY_LISTING_STEPS)
-    }
+    if (listing > ORDINARY_LISTING_STEPS)
+      this.#listed.set(payer, (this.#listed.get(payer) ?? 0) + listing - ORDINARY_LISTING_STEPS)
     return decision
   }
 
   /**
-   * Whether it has taken too long to find the groups and bindings of other principals from the same org or issuer. Any tenant can add
-   * to those, so this must not lead to a denial. The caller should put the principal's decisions off instead.
+   * Whether it has taken too long to find the groups and bindings for earlier requests about the same org. That time depends on what
+   * is cached, so it must not lead to a denial. The caller should put the request off instead.
    */
-  hasListedTooMuch(principal: PrincipalRef): boolean {
-    return this.#listed.size > 0 && (this.#listed.get(originOf(principal)) ?? 0) >= MAX_CALL_STEPS
+  hasListedTooMuch(request: AuthorizationRequest): boolean {
+    return this.#listed.size > 0 && (this.#listed.get(payerOf(request)) ?? 0) >= MAX_CALL_STEPS
   }
 }
 
-/** Returns the org or the issuer that can create more principals like this one. An account of the system stands for itself. */
-const originOf = (principal: PrincipalRef): string =>
-  principal.kind === 'federated'
-    ? `${principal.id.split('#')[0]}#`
-    : (scopeOfId(principal.id).org ?? subjectOf(principal))
+const payerOf = ({ resource, principal }: AuthorizationRequest): string =>
+  resource.org ?? subjectOf(principal)

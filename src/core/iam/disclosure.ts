@@ -16,7 +16,7 @@ export function knownTo(
   principal: PrincipalRef,
   nowMs: number,
 ): (rule: string) => boolean {
-  const grants = snapshot.grantsByOrg(principal)
+  const grants = snapshot.grantsOf(principal)
   /** The projects in which the principal has a role, by org. Undefined stands for the whole org. */
   const projectsByOrg = new Map<string, ReadonlySet<string | undefined>>()
   const projectsIn = (org: string): ReadonlySet<string | undefined> => {

@@ -73,7 +73,7 @@ function explainDecision(
   request: AuthorizationRequest,
   decision: Decision,
 ): Explanation {
-  const { allows } = snapshot.grantsOf(request.principal)
+  const allows = snapshot.grantsOf(request.principal).allowsAround(request.resource.org)
   const considered = [
     ...deduplicate(applicableGuardrails(snapshot, request).map(considerGuardrail)),
     ...deduplicate(

@@ -1,9 +1,9 @@
 /**
- * Indexes grants by principal. A principal's grants are merged with those of its groups on first
+ * Indexes grants by principal. A principal's grants in an org are merged with those of its groups on first
  * use, so a decision does one lookup per scope regardless of the number of groups.
  */
 
-import { idPrefixOf } from './policy/records.ts'
+import { ByOrg } from './by-org.ts'
 import type { Grant } from './rules.ts'
 import { isInScope, type ScopeHashes } from './scope-hash.ts'
 import { chargeCallForListing } from './step-limit.ts'
@@ -17,7 +17,7 @@ const MAX_SLOTS = 2 << 20
 const MIN_SLOTS = 1 << 10
 const LINEAR_SEARCH_LIMIT = 8
 
-/** Each principal has a deny row and an allow row: a length followed by sorted scope hashes. */
+/** For each org, a principal has a deny row and an allow row: a length followed by sorted scope hashes. */
 interface Slots {
   hashes: Int32Array
   /** Parallel to `hashes`. */
@@ -36,39 +36,57 @@ const newSlots = (): Slots => ({
  */
 export class GrantTable {
   #slots: Slots
-  /** Row offsets by principal number; `NO_ROWS` if not cached. */
-  #offsets: Int32Array
+  /** For each principal number, the first org for which its rows were written, and their offset. `NO_ROWS` means none. */
+  #first: Int32Array
+  /** The offsets for further orgs, by principal number and then by org number. Few principals work in several orgs. */
+  #further: Map<number, Map<number, number>>
 
-  constructor(slots = newSlots(), offsets = new Int32Array(MIN_SLOTS)) {
+  constructor(
+    slots = newSlots(),
+    first = new Int32Array(MIN_SLOTS),
+    further = new Map<number, Map<number, number>>(),
+  ) {
     this.#slots = slots
-    this.#offsets = offsets
+    this.#first = first
+    this.#further = further
   }
 
   /** A table that shares this one's storage, with these principals evicted. */
   withEvicted(principals: Iterable<number>): GrantTable {
-    const offsets = this.#offsets.slice()
-    for (const principal of principals) offsets[principal] = NO_ROWS
-    return new GrantTable(this.#slots, offsets)
+    const [first, further] = [this.#first.slice(), new Map(this.#further)]
+    for (const principal of principals) {
+      first[2 * principal + 1] = NO_ROWS
+      further.delete(principal)
+    }
+    return new GrantTable(this.#slots, first, further)
   }
 
-  offsetOf(principal: number): number {
-    return this.#offsets[principal] ?? NO_ROWS
+  offsetOf(principal: number, org: number): number {
+    const offset = this.#first[2 * principal + 1] ?? NO_ROWS
+    if (offset === NO_ROWS || this.#first[2 * principal] === org) return offset
+    return this.#further.get(principal)?.get(org) ?? NO_ROWS
   }
 
-  write(principal: number, denies: readonly Grant[], allows: readonly Grant[]): number {
-    const length = 2 + denies.length + allows.length
+  /** Stores the principal's grants at the system and within one org, and returns their offset. */
+  write(principal: number, org: number, grants: readonly Grant[]): number {
+    const length = 2 + grants.length
     if (this.#slots.grants.length + length > MAX_SLOTS) {
       // Allocate new storage, because older snapshots still share the current one.
       this.#slots = newSlots()
-      this.#offsets = new Int32Array(this.#offsets.length)
+      this.#first = new Int32Array(this.#first.length)
+      this.#further = new Map()
     }
     const slots = this.#slots
     const offset = slots.grants.length
     slots.hashes = ensureLength(offset + length, slots.hashes)
-    append(slots, denies)
-    append(slots, allows)
-    this.#offsets = ensureLength(principal + 1, this.#offsets)
-    this.#offsets[principal] = offset
+    for (const denies of [true, false])
+      append(
+        slots,
+        grants.filter((grant) => grant.denies === denies),
+      )
+    this.#first = ensureLength(2 * principal + 2, this.#first)
+    if (this.#first[2 * principal + 1] === NO_ROWS) this.#first.set([org, offset], 2 * principal)
+    else this.#further.set(principal, (this.#further.get(principal) ?? new Map()).set(org, offset))
     return offset
   }
 
@@ -126,69 +144,6 @@ function ensureLength(length: number, numbers: Int32Array): Int32Array {
   return larger
 }
 
-export interface EffectiveGrants {
-  readonly allows: readonly Grant[]
-  readonly denies: readonly Grant[]
-}
-
-/**
- * The grants of one principal, by the org of their scope. Any tenant can put any principal into its groups, and bind roles to it.
- * A request about another org's resource must not have to go through those grants.
- */
-export class GrantsByOrg {
-  readonly #allows: ReadonlyMap<string | undefined, readonly Grant[]>
-  /** By the ID prefix of their scope, so that one project's denies cost a request about another project no steps. */
-  readonly #denies: ReadonlyMap<string, readonly Grant[]>
-  #tenantScopes: readonly (readonly Scope[])[] | undefined
-
-  constructor({ allows, denies }: EffectiveGrants) {
-    this.#allows = Map.groupBy(allows, ({ scope }) => scope.org)
-    this.#denies = Map.groupBy(denies, ({ scope }) => idPrefixOf(scope))
-  }
-
-  /** The orgs and projects in which the principal has an allow, with one list for each org. */
-  get tenantScopes(): readonly (readonly Scope[])[] {
-    this.#tenantScopes ??= [...this.#allows].flatMap(([org, allows]) => {
-      if (org === undefined) return []
-      const projects = [...new Set(allows.map(({ scope }) => scope.project))]
-      return [projects.map((project) => ({ org, ...(project && { project }) }))]
-    })
-    return this.#tenantScopes
-  }
-
-  get hasTenantDenies(): boolean {
-    return this.#denies.size > Number(this.#denies.has(''))
-  }
-
-  /** Returns the allows within `org`, or those at the system if `org` is undefined. */
-  allowsWithin(org: string | undefined): readonly Grant[] {
-    return this.#allows.get(org) ?? NO_GRANTS
-  }
-
-  /** Returns the allows at the system, and those within `org`. */
-  allowsAround(org: string | undefined): readonly Grant[] {
-    const atSystem = this.allowsWithin(undefined)
-    return org === undefined ? atSystem : atSystem.concat(this.allowsWithin(org))
-  }
-
-  /** Returns the denies at the system, including those on single resources of the system. */
-  get systemDenies(): readonly Grant[] {
-    return this.#denies.get('') ?? NO_GRANTS
-  }
-
-  /** Returns the denies at the org and the project that own a resource, including those on their single resources. */
-  tenantDenies({ org, project }: ResourceRef): readonly Grant[] {
-    if (org === undefined) return NO_GRANTS
-    const scopes = project === undefined ? [{ org }] : [{ org }, { org, project }]
-    return scopes.flatMap((scope) => this.#denies.get(idPrefixOf(scope)) ?? NO_GRANTS)
-  }
-}
-
-const byEffect = (grants: readonly Grant[]): EffectiveGrants => ({
-  allows: grants.filter(({ denies }) => !denies),
-  denies: grants.filter(({ denies }) => denies),
-})
-
 /** The grants that apply to a resource, from the resource up to the system. */
 export const grantsAbove = (grants: readonly Grant[], resource: ResourceRef): readonly Grant[] =>
   grants
@@ -201,6 +156,7 @@ export const depthOf = ({ org, project, resource }: Scope): number =>
   Number(org !== undefined) + Number(project !== undefined) + Number(resource !== undefined)
 
 const NO_GRANTS: readonly Grant[] = []
+const GRANTS_BY_ORG = new ByOrg(({ scope }: Grant) => scope.org)
 
 export class GrantIndex {
   /** Direct grants by principal number. Immutable once the index is in use. */
@@ -243,19 +199,16 @@ export class GrantIndex {
     )
   }
 
-  /** `principals` are a principal and its groups. */
-  effectiveGrants(principals: readonly number[]): EffectiveGrants {
-    const grants = principals.flatMap((principal) => this.directGrants(principal))
+  /** Returns the direct grants of these principals within `org`, or those at the system if `org` is undefined. */
+  grantsWithin(principals: readonly number[], org: string | undefined): readonly Grant[] {
+    const grants = principals.flatMap((each) => GRANTS_BY_ORG.select(this.directGrants(each), org))
     chargeCallForListing(principals.length + grants.length)
-    return byEffect(grants)
+    return grants
   }
 
-  /** The offset of a principal's rows in the table. Writes them on first use. */
-  offsetOf(principal: number, withGroups: (principal: number) => readonly number[]): number {
-    const offset = this.table.offsetOf(principal)
-    if (offset !== NO_ROWS) return offset
-    const { denies, allows } = this.effectiveGrants(withGroups(principal))
-    return this.table.write(principal, denies, allows)
+  /** Returns the orgs in which the principal has direct grants. */
+  orgsOfGrants(principal: number): Iterable<string | undefined> {
+    return GRANTS_BY_ORG.orgsIn(this.directGrants(principal))
   }
 
   /** The principals that have a direct grant at the resource or above it. */

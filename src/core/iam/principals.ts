@@ -3,6 +3,8 @@
  * tolerated.
  */
 
+import { ByOrg } from './by-org.ts'
+import { scopeOfId } from './policy/records.ts'
 import { chargeCallForListing } from './step-limit.ts'
 import type { Group, PrincipalKind, PrincipalRef } from './types.ts'
 
@@ -15,6 +17,10 @@ const MEMBERSHIPS_PER_LISTED_RULE = 10
 interface Numbering {
   readonly ids: Map<PrincipalKind, Map<string, number>>
   readonly refs: PrincipalRef[]
+  /** The org of each group, by its number. */
+  readonly groupOrgs: (string | undefined)[]
+  /** The numbers of the orgs that have bindings, from 1. */
+  readonly orgs: Map<string, number>
 }
 
 /** Adjacency lists, indexed by principal number. */
@@ -27,27 +33,42 @@ export class PrincipalIndex {
   /** The groups that directly contain each principal. */
   readonly #groups: Edges
   readonly #members: Edges
+  readonly #byOrg: ByOrg<number>
 
   constructor(
-    numbers: Numbering = { ids: new Map(), refs: [] },
+    numbers: Numbering = { ids: new Map(), refs: [], groupOrgs: [], orgs: new Map() },
+
     groups: Edges = [],
     members: Edges = [],
+    byOrg = new ByOrg((group: number) => numbers.groupOrgs[group]),
   ) {
     this.#numbers = numbers
     this.#groups = groups
     this.#members = members
+    this.#byOrg = byOrg
   }
 
   /** A copy whose memberships can change independently. */
   copy(): PrincipalIndex {
-    return new PrincipalIndex(this.#numbers, this.#groups.slice(), this.#members.slice())
+    return new PrincipalIndex(
+      this.#numbers,
+      this.#groups.slice(),
+      this.#members.slice(),
+      this.#byOrg,
+    )
   }
 
   /** A copy with private numbering, so that the principals it interns do not leak into this one. */
   fork(): PrincipalIndex {
-    const { ids, refs } = this.#numbers
+    const { ids, refs, groupOrgs, orgs } = this.#numbers
     const own = new Map([...ids].map(([kind, numbersById]) => [kind, new Map(numbersById)]))
-    return new PrincipalIndex({ ids: own, refs: refs.slice() }, this.#groups, this.#members)
+    const numbers = {
+      ids: own,
+      refs: refs.slice(),
+      groupOrgs: groupOrgs.slice(),
+      orgs: new Map(orgs),
+    }
+    return new PrincipalIndex(numbers, this.#groups, this.#members)
   }
 
   /**
@@ -79,12 +100,24 @@ export class PrincipalIndex {
   intern(ref: PrincipalRef): number {
     const known = this.find(ref)
     if (known !== undefined) return known
-    const { ids, refs } = this.#numbers
+    const { ids, refs, groupOrgs } = this.#numbers
     const number = refs.push(ref) - 1
+    const org = ref.kind === 'group' ? scopeOfId(ref.id).org : undefined
+    groupOrgs.push(org)
     const numbersById = ids.get(ref.kind)
     if (numbersById === undefined) ids.set(ref.kind, new Map([[ref.id, number]]))
     else numbersById.set(ref.id, number)
     return number
+  }
+
+  internOrg(org: string | undefined): void {
+    const { orgs } = this.#numbers
+    if (org !== undefined && !orgs.has(org)) orgs.set(org, orgs.size + 1)
+  }
+
+  /** Returns 0 for the system, and for an org that has never had a binding. */
+  orgNumber(org: string | undefined): number {
+    return org === undefined ? 0 : (this.#numbers.orgs.get(org) ?? 0)
   }
 
   find({ kind, id }: PrincipalRef): number | undefined {
@@ -95,16 +128,31 @@ export class PrincipalIndex {
     return this.#numbers.refs[number] as PrincipalRef
   }
 
-  /** The principal, followed by all groups that contain it. */
-  withGroups(number: number): readonly number[] {
-    return this.#groups[number]?.length
-      ? reachable([number], this.#groups, chargeForMemberships)
-      : [number]
+  /**
+   * Returns the principal, followed by those groups of the system and of `org` that contain it. No other group can have a binding
+   * in that org, or be a member of a group that has one.
+   */
+  withGroups(number: number, org: string | undefined): readonly number[] {
+    if (!this.#groups[number]?.length) return [number]
+    return reachable([number], (member) => {
+      const all = this.#groups[member] ?? NONE
+      const groups = this.#byOrg
+        .select(all, undefined)
+        .concat(org === undefined ? NONE : this.#byOrg.select(all, org))
+      // A few thousand groups can have a million memberships among them.
+      chargeCallForListing(groups.length / MEMBERSHIPS_PER_LISTED_RULE)
+      return groups
+    })
+  }
+
+  /** Returns the orgs of the groups that directly contain the principal. */
+  orgsOfGroups(number: number): Iterable<string | undefined> {
+    return this.#byOrg.orgsIn(this.#groups[number] ?? NONE)
   }
 
   /** The principals, followed by the transitive members of those that are groups. */
   withMembers(numbers: readonly number[]): readonly number[] {
-    return reachable(numbers, this.#members)
+    return reachable(numbers, (group) => this.#members[group] ?? NONE)
   }
 }
 
@@ -114,25 +162,17 @@ export function indexGroups(groups: readonly Group[]): PrincipalIndex {
   return principals
 }
 
-/** A few thousand groups can have a million memberships among them, so the number of groups does not tell what a search has cost. */
-const chargeForMemberships = (count: number): void =>
-  chargeCallForListing(count / MEMBERSHIPS_PER_LISTED_RULE)
-
 /** Breadth-first search. */
 function reachable(
   from: readonly number[],
-  edges: Edges,
-  onFollowed?: (edges: number) => void,
+  targetsOf: (number: number) => readonly number[],
 ): readonly number[] {
   const seen = new Set(from)
   let layer = [...seen]
-  let followed = 0
   for (let depth = 0; depth < MAX_GROUP_DEPTH && layer.length > 0; depth++) {
     const next: number[] = []
     for (const each of layer) {
-      const targets = edges[each] ?? NONE
-      followed += targets.length
-      for (const to of targets) {
+      for (const to of targetsOf(each)) {
         if (seen.has(to)) continue
         seen.add(to)
         next.push(to)
@@ -140,6 +180,5 @@ function reachable(
     }
     layer = next
   }
-  onFollowed?.(followed)
   return [...seen]
 }

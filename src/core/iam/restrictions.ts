@@ -47,7 +47,7 @@ export function ownershipFor(level: number, scope: Scope): Ownership {
 
 /** Returns the grant of the highest level (lowest number) that allows a request. It evaluates no grant of a lower level than that. */
 export function highestAllow(snapshot: Snapshot, request: AuthorizationRequest): Grant | undefined {
-  const allows = snapshot.grantsByOrg(request.principal).allowsAround(request.resource.org)
+  const allows = snapshot.grantsOf(request.principal).allowsAround(request.resource.org)
   chargeCallForListing(allows.length)
   return grantsAbove(allows, request.resource)
     .toSorted((a, b) => grantLevel(a.binding) - grantLevel(b.binding))
@@ -132,8 +132,8 @@ function guardrailsAt(
 
 function deniesAt(snapshot: Snapshot, request: AuthorizationRequest): ApplicableRule<Grant>[] {
   const count = listingCounterFor(request)
-  const grants = snapshot.grantsByOrg(request.principal)
-  const denies = grants.systemDenies.concat(grants.tenantDenies(request.resource))
+  const grants = snapshot.grantsOf(request.principal)
+  const denies = grants.deniesWithin(undefined).concat(grants.tenantDenies(request.resource))
   if (request.resource.end === undefined) {
     count(denies.length)
     return grantsAbove(denies, request.resource).map((rule) => ({ rule, request }))
@@ -145,7 +145,7 @@ function deniesAt(snapshot: Snapshot, request: AuthorizationRequest): Applicable
       .map((rule) => ({ rule, request: narrowToScope(target, rule.scope) }))
   }
   const found = inRange(denies, request)
-  if (!grants.hasTenantDenies) return found
+  if (grants.orgs.size === 0) return found
   const inSubrange = (subrange: AuthorizationRequest) =>
     inRange(grants.tenantDenies(subrange.resource), subrange)
   return found.concat(subrangeRequests(request).flatMap(inSubrange))

@@ -123,8 +123,12 @@ export function whatCan(
   const guardrails = path
     .flatMap((node) => node.guardrails.map(({ guardrail }) => guardrail.id))
     .filter(isShown)
-  const { allows, denies } = snapshot.grantsOf(principal)
-  const grants = [...denies.filter(({ binding }) => isShown(binding.id)), ...allows]
+  const all = snapshot.grantsOf(principal)
+  const denies = all.deniesWithin(undefined).concat(all.tenantDenies(resource))
+  const grants = [
+    ...denies.filter(({ binding }) => isShown(binding.id)),
+    ...all.allowsAround(resource.org),
+  ]
     .filter((grant) => isInScope(resource, grant.scope) && !grant.isExpired(nowMs))
     .map((grant) => ({ grant, rank: rankOf(grant) }))
     .filter(({ rank }) => positionOf(rank, MAX_PERMISSIONS) > after)

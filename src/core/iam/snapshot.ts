@@ -2,14 +2,10 @@
 
 import { deepCopy } from '../../base/deep-copy.ts'
 import { ConditionCache } from './condition.ts'
-import {
-  type EffectiveGrants,
-  GrantIndex,
-  GrantsByOrg,
-  type GrantTable,
-  NO_ROWS,
-} from './grants.ts'
+import { GrantIndex, type GrantTable, NO_ROWS } from './grants.ts'
 import { MalformedPolicy } from './pattern.ts'
+import { scopeOfId } from './policy/records.ts'
+import { PrincipalGrants } from './principal-grants.ts'
 import { indexGroups, type PrincipalIndex } from './principals.ts'
 import { CompiledGuardrail, CompiledRole, Grant } from './rules.ts'
 import { checkScopeSyntax, ScopeTree } from './scope-tree.ts'
@@ -56,15 +52,14 @@ export class Snapshot {
   readonly malformed: Decision
   readonly tooCostly: Decision
   readonly #compiled: CompiledPolicy
-  #lastGrants: { readonly number: number | undefined; readonly grants: GrantsByOrg } | undefined
-  readonly #withGroups = (principal: number) => this.principals.withGroups(principal)
+  #lastGrants: { readonly number: number | undefined; readonly grants: PrincipalGrants } | undefined
 
   /** Compiles a copy of the policy. Throws `MalformedPolicy`, naming the record. */
   constructor(policy: Policy)
   constructor(policy: Pick<Policy, 'revision'>, compiled: CompiledPolicy)
   constructor(
     policy: Pick<Policy, 'revision'>,
-    compiled: CompiledPolicy = compilePolicy(deepCopy(policy as Policy)),
+    compiled: CompiledPolicy = compilePolicy(checkGroupScopes(deepCopy(policy as Policy))),
   ) {
     const { revision } = policy
     this.revision = revision
@@ -136,31 +131,62 @@ export class Snapshot {
     return new Snapshot(this, { ...this.#compiled, principals: this.principals.fork() })
   }
 
-  grantsOf(principal: PrincipalRef): EffectiveGrants {
+  /** Returns the principal's grants. The many decisions of one call share the result. */
+  grantsOf(principal: PrincipalRef): PrincipalGrants {
     const number = this.principals.find(principal)
-    return this.#compiled.index.effectiveGrants(
-      number === undefined ? [] : this.#withGroups(number),
-    )
-  }
-
-  /** Returns the principal's grants by org. For the many decisions of one call, it finds the groups only once. */
-  grantsByOrg(principal: PrincipalRef): GrantsByOrg {
-    const number = this.principals.find(principal)
-    if (this.#lastGrants === undefined || this.#lastGrants.number !== number)
-      this.#lastGrants = { number, grants: new GrantsByOrg(this.grantsOf(principal)) }
+    if (this.#lastGrants === undefined || this.#lastGrants.number !== number) {
+      const grants = new PrincipalGrants({
+        orgs: () => (number === undefined ? new Set() : this.#orgsOf(number)),
+        within: (org) => (number === undefined ? [] : this.#grantsWithin(number, org)),
+      })
+      this.#lastGrants = { number, grants }
+    }
     return this.#lastGrants.grants
   }
 
-  /** The offset of the principal's rows in `table`. */
-  offsetOf(principal: PrincipalRef): number {
-    const number = this.principals.find(principal)
-    return number === undefined ? NO_ROWS : this.#compiled.index.offsetOf(number, this.#withGroups)
+  /** Returns the offset in `table` of the principal's rows for a resource of `org`. It writes them on first use. */
+  offsetOf(principal: PrincipalRef, org: string | undefined): number {
+    const { principals, table } = this
+    const number = principals.find(principal)
+    if (number === undefined) return NO_ROWS
+    const orgNumber = principals.orgNumber(org)
+    const offset = table.offsetOf(number, orgNumber)
+    if (offset !== NO_ROWS) return offset
+    const inOrg = orgNumber === 0 ? [] : this.#grantsWithin(number, org)
+    return table.write(number, orgNumber, this.#grantsWithin(number, undefined).concat(inOrg))
+  }
+
+  #grantsWithin(principal: number, org: string | undefined): readonly Grant[] {
+    return this.#compiled.index.grantsWithin(this.principals.withGroups(principal, org), org)
+  }
+
+  /** Every way into an org begins with a binding or a membership of the principal itself, or of one of its system groups. */
+  #orgsOf(principal: number): ReadonlySet<string> {
+    const { principals, index } = this.#compiled
+    const orgs = principals
+      .withGroups(principal, undefined)
+      .flatMap((each) => [...index.orgsOfGrants(each), ...principals.orgsOfGroups(each)])
+    return new Set(orgs.filter((org) => org !== undefined))
   }
 
   /** The principals bound at the resource or above it, directly or through a group. */
   principalsBoundAt(resource: ResourceRef): readonly number[] {
     return this.principals.withMembers(this.#compiled.index.grantedAbove(resource))
   }
+}
+
+/** A decision looks only at the groups of the system and of one org, so it would miss a tenant's group that is used elsewhere. */
+function checkGroupScopes(policy: Policy): Policy {
+  const check = (record: string, org: string | undefined, { kind, id }: PrincipalRef): void => {
+    const owner = kind === 'group' ? scopeOfId(id).org : undefined
+    if (owner !== undefined && owner !== org)
+      throw new MalformedPolicy(`${record}: group ${id} can be used only within org ${owner}`)
+  }
+  for (const { id, scope, principal } of policy.bindings)
+    check(`binding ${id}`, scope.org, principal)
+  for (const { id, members } of policy.groups)
+    for (const member of members) check(`group ${id}`, scopeOfId(id).org, member)
+  return policy
 }
 
 /** The result keeps the policy's bindings and guardrails, so they must not be changed afterwards. */
@@ -227,6 +253,7 @@ function compileBindings(
     withRecordName(`binding ${binding.id}`, () => {
       checkScopeSyntax(binding.scope)
       const condition = conditions.compile(binding.condition)
+      principals.internOrg(binding.scope.org)
       grant(principals.intern(binding.principal), new Grant(binding, role, condition))
     })
   }

@@ -6,7 +6,8 @@
 
 import { evaluateForPrincipal, testsPrincipal } from '../condition.ts'
 import { compileCached, decide } from '../decide.ts'
-import { type GrantsByOrg, grantsAbove } from '../grants.ts'
+import { grantsAbove } from '../grants.ts'
+import type { PrincipalGrants } from '../principal-grants.ts'
 import { parseId } from '../resource-id.ts'
 import {
   allowingLevel,
@@ -82,25 +83,23 @@ interface Limit {
 
 export class EscalationGuard {
   readonly #grantor: Grantor
-  readonly #grants: GrantsByOrg
-  /** The caller's denies, and the guardrails that may treat it differently from others, by the org of their scope. */
-  readonly #restrictions: ReadonlyMap<string | undefined, readonly Restriction[]>
+  readonly #grants: PrincipalGrants
+  /** The guardrails that may treat the caller differently from others, by the org of their scope. */
+  readonly #guardrails: ReadonlyMap<string | undefined, readonly Guardrail[]>
   readonly #limits = new Map<Restriction, readonly Limit[]>()
   readonly #records: RecordSource
   readonly #ceiling: readonly CompiledPermission[] | undefined
 
   /** `records` are those that the grantor's snapshot was compiled from. */
   constructor(grantor: Grantor, records: RecordSource) {
-    const { denies } = grantor.snapshot.grantsOf(grantor.principal)
     this.#grantor = grantor
-    this.#grants = grantor.snapshot.grantsByOrg(grantor.principal)
+    this.#grants = grantor.snapshot.grantsOf(grantor.principal)
+    this.#guardrails = Map.groupBy(
+      records.all('guardrail').filter(isPersonal),
+      ({ scope }) => scope.org,
+    )
     this.#ceiling = grantor.ceiling?.map(compilePermission)
     this.#records = records
-    const restrictions = [
-      ...denies.filter((deny) => !deny.isExpired(grantor.nowMs)).map(({ binding }) => binding),
-      ...records.all('guardrail').filter(isPersonal),
-    ]
-    this.#restrictions = Map.groupBy(restrictions, ({ scope }) => scope.org)
   }
 
   get nowMs(): number {
@@ -189,12 +188,18 @@ export class EscalationGuard {
 
   /** Returns the restrictions above, at and below a scope. Those of other orgs, and of levels below `lowestLevel`, cost no steps, so they cannot make a change fail. */
   #restrictionsAround(scope: Scope, lowestLevel: number): readonly Restriction[] {
-    const orgs = scope.org === undefined ? [...this.#restrictions.keys()] : [undefined, scope.org]
-    const restrictions = orgs
-      .flatMap((org) => this.#restrictions.get(org) ?? [])
+    const tenants =
+      scope.org === undefined ? [...this.#grants.orgs, ...this.#guardrails.keys()] : [scope.org]
+    const restrictions = [...new Set([undefined, ...tenants])]
+      .flatMap((org) => [...this.#liveDeniesWithin(org), ...(this.#guardrails.get(org) ?? [])])
       .filter((each) => ownerLevel(each) <= lowestLevel)
     charge(restrictions.length)
     return restrictions.filter((each) => areNested(each.scope, scope))
+  }
+
+  #liveDeniesWithin(org: string | undefined): readonly Binding[] {
+    const denies = this.#grants.deniesWithin(org)
+    return denies.filter((deny) => !deny.isExpired(this.nowMs)).map(({ binding }) => binding)
   }
 
   /** A restriction that the caller can remove sets no limits. */

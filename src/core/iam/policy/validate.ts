@@ -41,7 +41,7 @@ export function withinCallSteps(check: () => void): void {
   withinSteps(MAX_CALL_STEPS, check, () => {
     throw new ChangeRejected(
       'invalid',
-      'it takes too long to check that you hold what this call grants; make fewer changes at once, use roles with fewer actions and resources, or delete some of the bindings and guardrails that apply to you',
+      'it takes too long to check that you hold what this call grants; make fewer changes at once, use roles with fewer actions and resources, or have an administrator delete some of the bindings, groups and guardrails that apply to you or to the accounts that you change',
     )
   })
 }

@@ -8,6 +8,7 @@ import { disclose } from '../../../../src/core/iam/disclosure.ts'
 import { explain } from '../../../../src/core/iam/explain.ts'
 import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
 import { whatCan, whoCan } from '../../../../src/core/iam/reverse.ts'
+import { countSteps } from '../../../../src/core/iam/step-limit.ts'
 import type { Condition, Permission, PrincipalRef } from '../../../../src/core/iam/types.ts'
 import { account, org, project, role, user } from '../../../support/policy-requests.ts'
 import {
@@ -278,9 +279,20 @@ it('the memberships among nested groups count towards a call, and towards a seri
   const { next, principals } = whoCan(snapshot, readOf(pia), { limit: 1000 })
   assert.ok(next !== undefined && principals.length < 150)
   const budget = new DecisionBudget()
+  const inZeta = (member: PrincipalRef) => ({
+    ...readOf(member),
+    resource: { kind: 'key', id: 'z', org: 'zeta' },
+  })
+  const [, , listing] = countSteps(() =>
+    members.map((each) => budget.decide(snapshot, inZeta(each))),
+  )
+  assert.ok(
+    listing <= 20 * members.length,
+    "a request about another org does not follow acme's groups",
+  )
   for (const member of members) assert.ok(budget.decide(snapshot, readOf(member)).allowed)
   assert.deepEqual(
-    [user('acme/other'), zed].map((each) => budget.hasListedTooMuch(each)),
+    [readOf(pia), inZeta(pia)].map((each) => budget.hasListedTooMuch(each)),
     [true, false],
   )
 })
