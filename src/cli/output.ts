@@ -129,11 +129,14 @@ function safeCell(cell: string): string {
   return cell.split('\n').map(safeLine).join('\n')
 }
 
-/** Encodes bigints as strings, as the protobuf JSON mapping does. */
+/** `JSON.stringify` leaves these as they are, although a terminal takes them for commands, or reorders the text around them. */
+const UNSAFE_IN_JSON = /[\u007f-\u009f\p{Bidi_Control}]/gu
+
+/** Encodes bigints as strings, as the protobuf JSON mapping does, and escapes every character that a terminal would interpret. */
 export const jsonOf = (object: object): string =>
   JSON.stringify(markBytes(object), (_, value) =>
     typeof value === 'bigint' ? String(value) : value,
-  )
+  ).replace(UNSAFE_IN_JSON, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 

@@ -269,7 +269,10 @@ describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
       cluster.nodes.map(({ name }, i) => [cluster.endpoints[i] as string, name]),
     )
     const clock = new Clock()
-    const load = new FlareLoad(new RealHost({ nodes, seed: 1, clock }), {
+    const host = new RealHost({ nodes, seed: 1, clock })
+    // After a failure, the workload's clients would otherwise keep this process alive.
+    t.after(() => host.close())
+    const load = new FlareLoad(host, {
       spec: WORKLOAD,
       keepsEventualWrites: true,
     })

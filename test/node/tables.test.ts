@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import colors from 'picocolors'
-import { formatTable } from '../../src/cli/output.ts'
+import { formatTable, jsonOf } from '../../src/cli/output.ts'
 
 it("a cell keeps the command's colours, but cannot move the cursor or hide text", () => {
   const red = colors.createColors(true).red('deny')
@@ -15,4 +15,10 @@ it("a cell keeps the command's colours, but cannot move the cursor or hide text"
 it('one huge cell does not widen every row without limit', () => {
   const rows = [['x'.repeat(200_000)], ...Array.from({ length: 100 }, () => ['small'])]
   assert.ok(formatTable(['id'], rows).length < 200_000)
+})
+
+it('JSON output escapes the characters that a terminal would interpret, and keeps its value', () => {
+  const record = { resource: 'a\u009b2J\u202eé' }
+  assert.equal(jsonOf(record), '{"resource":"a\\u009b2J\\u202eé"}')
+  assert.deepEqual(JSON.parse(jsonOf(record)), record)
 })
