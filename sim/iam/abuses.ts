@@ -359,9 +359,10 @@ async function collideWithSystem({ superior, tenant, expect }: Scene): Promise<v
       record: { ...deny, id: `${PROJECT}/colliding`, scope: COLLIDING },
     }),
   )
-  await expect('OK', "a read outside that deny's org", () =>
-    superior.call(KVDefinition, KVDefinition.methods.range, { key: bytesOf('elsewhere') }),
-  )
+  for (const key of ['elsewhere', `${ORG}/a`])
+    await expect('OK', `a read of ${key}, which is outside that deny's scope,`, () =>
+      superior.call(KVDefinition, KVDefinition.methods.range, { key: bytesOf(key) }),
+    )
 }
 
 /** An administrator queues many changes and is then dismissed. None of them may be committed after the dismissal. */

@@ -324,6 +324,11 @@ export const IAM = [
     edit('api/iam/tokens/audited-service.ts', 'this.#source || undefined', 'undefined'),
   ),
   mutant(
+    'login-with-old-epoch',
+    'a session that begins after a revocation is valid, through whichever node it begins',
+    edit('api/iam/tokens/federation.ts', 'if (verified.ok && (await', 'if (false && (await'),
+  ),
+  mutant(
     'revoked-keys-fill-account',
     'an account that a thief has filled with keys gets a new one after a revocation',
     edit('api/iam/tokens/credentials.ts', '|| !this.#isRevoked(old))', '|| true)'),

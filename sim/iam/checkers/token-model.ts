@@ -224,12 +224,10 @@ export class TokenModel {
     }
   }
 
-  /** A request to revoke everything affects what was created before it. A login counts as such until its node has heard of the request. */
-  #endIfOlder({ created, session }: Origin, attempt: Attempt): End[] {
+  /** A request to revoke everything affects what was created before it. */
+  #endIfOlder({ created }: Origin, attempt: Attempt): End[] {
     if (created === undefined || created.returnUs < attempt.invokeUs) return endBy(attempt)
-    const isNewer =
-      created.invokeUs > settledUs(attempt) + (session ? this.#policies.bounds.staleUs : 0)
-    return isNewer ? [] : possibleEndBy(attempt)
+    return created.invokeUs > settledUs(attempt) ? [] : possibleEndBy(attempt)
   }
 
   #learnKey(created: Attempt): void {

@@ -16,8 +16,8 @@ type FederationDeps = Pick<TokenDeps, 'cache' | 'catchUp' | 'clock' | 'fetch'>
 
 export class Federation {
   readonly #deps: FederationDeps
-  /** Keyed by record, so that updating an issuer discards its cached keys. */
-  readonly #keys = new WeakMap<IssuerRecord, IssuerKeys>()
+  /** By the issuer's ID. The keys stay cached while its URL and origins are the same, so that other edits need no fetch. */
+  readonly #keys = new Map<string, { readonly source: string; readonly keys: IssuerKeys }>()
 
   constructor(deps: FederationDeps) {
     this.#deps = deps
@@ -35,8 +35,10 @@ export class Federation {
     const found = cache.findIssuer(issuer)
     if (found === undefined) return UNKNOWN_ISSUER
     const [id, record] = found
-    const keys = this.#keysOf(record)
+    const keys = this.#keysOf(id, record)
     const verified = await keys.verify(token, record.audience)
+    // A session gets the revocation epoch that this thread knows. An old one would end the session as soon as it has begun.
+    if (verified.ok && (await catchUp()) === false) return STALE_POLICY
     // The issuer can stall the fetch of its keys. If it was replaced meanwhile, its user would get a session that this change has not ended.
     if (cache.issuers.get(id) !== record) return this.authenticate(token)
     if (verified.ok) return federatedPrincipal(id, record, verified.value)
@@ -45,12 +47,12 @@ export class Federation {
     return failure(problem.lacksKeys && keys.isUnreachable ? 'unavailable' : 'denied', problem.text)
   }
 
-  #keysOf(record: IssuerRecord): IssuerKeys {
-    let keys = this.#keys.get(record)
-    if (keys === undefined) {
-      keys = new IssuerKeys(record, this.#deps)
-      this.#keys.set(record, keys)
-    }
+  #keysOf(id: string, record: IssuerRecord): IssuerKeys {
+    const source = JSON.stringify([record.issuer, record.origins])
+    const cached = this.#keys.get(id)
+    if (cached?.source === source) return cached.keys
+    const keys = new IssuerKeys(record, this.#deps)
+    this.#keys.set(id, { source, keys })
     return keys
   }
 }
@@ -116,7 +118,12 @@ export class Issuers {
       ) {
         changes.push(nextRevokeAll(subjects, auditInfo.atMs, found))
       }
-      return success({ rows: changes.map(encodeTokenChange), value: changes, auditInfo })
+      const summary = record && { summary: JSON.stringify(record) }
+      const rows = changes.map((each) => ({
+        ...encodeTokenChange(each),
+        ...(each === change && summary),
+      }))
+      return success({ rows, value: changes, auditInfo })
     }
     const changed = await this.#deps.store.change(keys, plan, precondition)
     if (!changed.ok) return changed

@@ -118,5 +118,9 @@ async function textOf(response: IncomingMessage): Promise<string> {
   return new TextDecoder().decode(Buffer.concat(chunks))
 }
 
-const toFetchError = ({ origin }: URL, error: NodeJS.ErrnoException): FetchError =>
-  error instanceof FetchError ? error : new FetchError(`${origin}: ${error.code ?? error.name}`)
+function toFetchError({ origin }: URL, error: NodeJS.ErrnoException): FetchError {
+  if (error instanceof FetchError) return error
+  if (error.name === 'AbortError')
+    return new FetchError(`${origin} did not answer within ${TIMEOUT_MS / 1000} s`)
+  return new FetchError(`${origin}: ${error.code ?? error.name}`)
+}

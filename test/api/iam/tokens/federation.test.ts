@@ -142,6 +142,12 @@ describe('a token of an external issuer', () => {
     }
     assert.equal(fetched.length, 2)
   })
+  it('is verified with the cached keys after an edit of its issuer', async () => {
+    const before = fetched.length
+    cache.apply({ kind: 'issuer', id: 'corp', record: { ...record } })
+    assert.equal(reasonOf(await federation.authenticate(await token())), 'done')
+    assert.equal(fetched.length, before)
+  })
   it('is accepted if its issuer was just registered on another node', async () => {
     const staleCache = new TokenCache()
     const catchUp = async () => staleCache.apply({ kind: 'issuer', id: 'corp', record })
