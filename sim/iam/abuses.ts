@@ -61,6 +61,7 @@ export async function runAbuse(
 ): Promise<string[]> {
   const problems: string[] = []
   const connections: Connection[] = []
+  let lastError = 'no error'
   const connect = (token: string): Connection => {
     const options = { host, client: CLIENT, address: '127.0.0.1', onAttempt: () => {} }
     const connection = new Connection({ endpoints: [endpoint], token, timeoutMs: 9000 }, options)
@@ -71,13 +72,15 @@ export async function runAbuse(
     for (;;) {
       const result = await outcomeOf(call())
       if (!(result instanceof CallFailed)) return 'OK'
+      lastError = result.message
       if (result.outcome === 'refused') return result.codeName
       await host.sleep(CLIENT, RETRY_US)
     }
   }
   const expect: Scene['expect'] = async (code, what, call) => {
     const actual = await codeOf(call)
-    if (actual !== code) problems.push(`${what} ended with ${actual} instead of ${code}`)
+    if (actual !== code)
+      problems.push(`${what} ended with ${actual} instead of ${code} (${lastError})`)
     await host.sleep(CLIENT, SPREAD_US)
   }
   const keys = await setUp(connect(rootKey), codeOf)
@@ -319,10 +322,12 @@ async function restrictLastAdministrator({
   expect,
 }: Scene): Promise<void> {
   const { iam } = superior
+  // A tenant's binding makes no administrator of the system, and a guardrail of the workload may forbid its deletion.
+  const isOtherOfSystem = (id: string): boolean => id !== 'superior' && !id.includes('/')
   await expect('OK', 'the removal of all other administrators', async () => {
     for await (const { record } of iam.records('binding'))
       if (record.of === 'binding' && record.record.role === 'SystemAdmin')
-        if (record.record.id !== 'superior') await iam.remove('binding', record.record.id)
+        if (isOtherOfSystem(record.record.id)) await iam.remove('binding', record.record.id)
   })
   for (let round = 0; round < 20; round++) {
     const id = `hands-off-${round}`

@@ -1,6 +1,6 @@
 schedule: 1
 name: break-glass-user-taken-over
-seed: 11
+seed: 12
 cluster: { shards: 1, fidelity: adversarial, compact-entries: 20, iam: true, flare: { split-size: 16KiB, timestamp-window: 300ms } }
 clocks:
   n1: { skew: -651ms, drift: -457ppm }

@@ -1,6 +1,6 @@
 schedule: 1
 name: revocation-not-written
-seed: 5
+seed: 7
 cluster: { nodes: 1, iam: true }
 workload: { clients: 4, operations: 500, think-time: 30ms }
 expect: { all-steps: false }
