@@ -178,8 +178,11 @@ async function show({ client, out }: Session, kind: RecordKind, id: string): Pro
 
 function describeRecord({ of, record }: PolicyRecord): string {
   switch (of) {
-    case 'binding':
-      return `${record.effect} ${nameOf(record.principal)} ${record.role} at ${formatScope(record.scope)}`
+    case 'binding': {
+      const { effect, principal, role, scope, expiresAt } = record
+      const until = expiresAt === undefined ? '' : ` until ${new Date(expiresAt).toISOString()}`
+      return `${effect} ${nameOf(principal)} ${role} at ${formatScope(scope)}${until}`
+    }
     case 'group': {
       const members = record.members.map(nameOf)
       const memberSummary =

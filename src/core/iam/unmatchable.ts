@@ -7,7 +7,13 @@ import { checkKind } from '../durable/keys.ts'
 import type { PolicyRecord } from './policy/records.ts'
 import { formatId, parseId } from './resource-id.ts'
 import { MAX_SUBJECT_LENGTH } from './token/federation.ts'
-import type { Condition, Permission, PrincipalRef, Scope } from './types.ts'
+import {
+  type Condition,
+  type Permission,
+  PRINCIPAL_KINDS,
+  type PrincipalRef,
+  type Scope,
+} from './types.ts'
 
 interface Unmatchable {
   readonly field: string
@@ -36,6 +42,22 @@ function checkEscapes(value: string): string | undefined {
     ? undefined
     : `a condition compares this key as ${JSON.stringify(canonical)}; write it in that way`
 }
+
+const checkProjectName = (value: string): string | undefined =>
+  value.includes('/') ? 'resource.project is the name without its org, such as "shop"' : undefined
+
+/** A value with a wildcard or a variable can become any kind. */
+const checkPrincipalKind = (value: string): string | undefined =>
+  /[*?$]/.test(value) || PRINCIPAL_KINDS.some((kind) => kind === value)
+    ? undefined
+    : 'principal.kind is "user", "service-account" or "federated"'
+
+/** By the key of a condition: returns why a string can never be its value. */
+const VALUE_CHECKS = new Map([
+  ['resource.id', checkEscapes],
+  ['resource.project', checkProjectName],
+  ['principal.kind', checkPrincipalKind],
+])
 
 function inScope({ resource }: Scope): Unmatchable[] {
   if (resource === undefined) return []
@@ -68,10 +90,9 @@ function inCondition(field: string, condition: Condition | undefined): Unmatchab
   if ('any' in condition) return condition.any.flatMap((each) => inCondition(field, each))
   const { key, is } = condition
   if (key.includes(VARIABLE)) return found(field, key, 'variables work only in "of", not in "key"')
-  if (key === 'resource.id' && is.startsWith('string-'))
-    return (condition.of as readonly string[]).flatMap((value) =>
-      found(field, value, checkEscapes(value)),
-    )
+  const check = VALUE_CHECKS.get(key)
+  if (check !== undefined && is.startsWith('string-'))
+    return (condition.of as readonly string[]).flatMap((value) => found(field, value, check(value)))
   // Only attributes can have any type. A time of day ignores its key.
   if (is === 'exists' || is === 'time-of-day' || /^\w+\.attribute\./.test(key)) return []
   const [isTyped, fix] =

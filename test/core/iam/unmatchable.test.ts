@@ -41,6 +41,15 @@ const mayCall = ({ snapshot }: PolicyStore, id: string): boolean =>
   }).allowed
 
 describe('a rule that never matches', () => {
+  it('includes one that spells a project or a kind of principal as a condition never sees it', () => {
+    const outcomeFor = (key: string, value: string) =>
+      outcomeOf({ type: 'create', record: roleIf({ key, is: 'string-equals', of: [value] }) })
+    assert.match(outcomeFor('resource.project', 'acme/shop'), /without its org/)
+    assert.match(outcomeFor('principal.kind', 'USER'), /is "user"/)
+    assert.equal(outcomeFor('resource.project', 'shop'), 'done')
+    assert.equal(outcomeFor('principal.kind', 'service-account'), 'done')
+  })
+
   it('is rejected with its field and a fix', () => {
     const permissions = [{ actions, resources: [OWN_CART] }]
     const condition: Condition = { key: 'resource.label.public', is: 'bool', of: true }
