@@ -1,5 +1,6 @@
 /** Authenticates federated principals by the ID tokens of external issuers. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { AdminAuditInfo } from '../../../actors/iam/rows.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { federatedPrincipal } from '../../../core/iam/token/federation.ts'
@@ -40,7 +41,7 @@ export class Federation {
     // A session gets the revocation epoch that this thread knows. An old one would end the session as soon as it has begun.
     if (verified.ok && (await catchUp()) === false) return STALE_POLICY
     // The issuer can stall the fetch of its keys. If it was replaced meanwhile, its user would get a session that this change has not ended.
-    if (cache.issuers.get(id) !== record) return this.authenticate(token)
+    if (!isDeepStrictEqual(cache.issuers.get(id), record)) return this.authenticate(token)
     if (verified.ok) return federatedPrincipal(id, record, verified.value)
     // The token may well be valid, so its owner must hear that the issuer is down, and not that the token is wrong.
     const { problem } = verified

@@ -109,7 +109,7 @@ describe('the OAuth endpoints', { timeout: 600_000 }, () => {
         required: [],
         origins: [issuer],
       }
-      node.cache.apply({ kind: 'issuer', id: 'corp', record })
+      unwrap(await node.issuers.put('corp', record, NOTE))
       const providerConfig = await openid.discovery(
         new URL(issuer),
         CLIENT,
