@@ -9,6 +9,7 @@ import { unmatched } from '../../engine/checkers/matching.ts'
 import type { Violation } from '../../engine/report.ts'
 import {
   type FlareCall,
+  failuresOf,
   isFailure,
   isInRange,
   isUndetermined,
@@ -169,7 +170,7 @@ function* matchKey(context: Context, keyCase: KeyCase, counts: Counts): Generato
     (one, suspect) => fits(suspect, one),
   )) {
     const what = entry.value === undefined ? 'was deleted' : `got the value ${quote(entry.value)}`
-    const message = `${quote(key)} in ${namespace} ${what} at version ${entry.version}, which no call explains; a write was applied twice, or after it had failed`
+    const message = `${quote(key)} in ${namespace} ${what} at version ${entry.version}, which no call explains; a write was applied twice, or after it had failed; ${describeCallsBefore(context, entry)}`
     yield { invariant: 'flare.once', message, keys: [key] }
   }
   const certain = suspects.filter(
@@ -216,6 +217,19 @@ function* matchKey(context: Context, keyCase: KeyCase, counts: Counts): Generato
       ),
     )
   }
+}
+
+/** Names the last writes that began before a version, with their errors, because a run on real nodes cannot be repeated. */
+function describeCallsBefore({ calls, bounds }: Context, { at }: Entry): string {
+  const last = calls
+    .filter(({ type }) => type === 'write' || type === 'delete-range')
+    .filter((call) => bounds.before(call) <= at)
+    .slice(-8)
+    .map((call) => {
+      const errors = failuresOf(call).map(({ reason, text }) => `${reason}: ${text}`)
+      return `${call.client}'s ${call.method} from ${bounds.of(call).join(' to ')} (${errors.join(', ') || 'ok'})`
+    })
+  return `the last writes before it were ${last.join('; ')}`
 }
 
 /** No copy of a request arrives later than this after its call has returned. */
