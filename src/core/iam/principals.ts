@@ -37,7 +37,6 @@ export class PrincipalIndex {
 
   constructor(
     numbers: Numbering = { ids: new Map(), refs: [], groupOrgs: [], orgs: new Map() },
-
     groups: Edges = [],
     members: Edges = [],
     byOrg = new ByOrg((group: number) => numbers.groupOrgs[group]),

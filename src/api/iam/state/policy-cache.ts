@@ -154,8 +154,14 @@ export class PolicyCache {
   whenCurrent(check: () => Outcome<undefined>): Precondition {
     return (found, done) => {
       const { changes } = decodeHead(found.get(HEAD_KEY)?.value)
+      const onRefreshed = (isCurrent: boolean): void => {
+        if (!isCurrent) done(UNAVAILABLE)
+        // A poll that began in the same clock tick counts as a refresh, although it may have read an older head.
+        else if ((this.poller.changes ?? -1) < changes) this.poller.refresh(onRefreshed)
+        else done(check())
+      }
       if (changes === this.poller.changes && this.snapshot !== undefined) done(check())
-      else this.poller.refresh((isCurrent) => done(isCurrent ? check() : UNAVAILABLE))
+      else this.poller.refresh(onRefreshed)
     }
   }
 
