@@ -57,7 +57,7 @@ class Shards {
     const { openShard, close } = this.disk.open()
     this.#close = close
     this.stores = Array.from({ length: count }, (_, index) => {
-      const areas = [{ ...AREA, headerBytes: 3, writer: { index, count } }]
+      const areas = [{ ...AREA, headerBytesOf: () => 3, writer: { index, count } }]
       return openShard({ shard: index, limits: LIMITS, areas, mark: () => {} }).store
     })
     for (const store of this.stores) store.startReclaiming()

@@ -12,8 +12,8 @@ export interface ValueArea {
   readonly series: string
   /** All values in it must be records. */
   readonly range: KeyRange
-  /** How many bytes at the start of a value's payload are also kept in its pointer. */
-  readonly headerBytes: number
+  /** Returns how many bytes at the start of a value's payload are also kept in its pointer. */
+  headerBytesOf(payload: Bytes): number
   /**
    * Whether a background read may block the thread while the files seem to be cached. That is much
    * cheaper, but the first read from a disk that has stalled then stalls the thread too.
@@ -46,7 +46,7 @@ export interface OpenArea extends ValueArea {
 export const groupArea = (range: KeyRange, largeBytes: number): OpenArea => ({
   series: 'values',
   range,
-  headerBytes: 0,
+  headerBytesOf: () => 0,
   mayBlock: false,
   belongsInFile: (_, record) => record.length > largeBytes,
   writer: SOLE_WRITER,

@@ -105,8 +105,8 @@ export class ValueWriter {
   }
 
   #encode(key: Bytes, record: Bytes, pointer: Pointer): Bytes {
-    const headerEnd = RECORD_HEADER_BYTES + this.#area.headerBytes
-    return encodePointer(key, pointer, record.subarray(RECORD_HEADER_BYTES, headerEnd))
+    const payload = record.subarray(RECORD_HEADER_BYTES)
+    return encodePointer(key, pointer, payload.subarray(0, this.#area.headerBytesOf(payload)))
   }
 
   #progressOp(newlyFreedBytes: number): StoreOp {

@@ -24,8 +24,9 @@ const KNOWN_FLAGS = KIND_MASK | OVERLAPPED | HAS_START | HAS_EXPIRY | PRIMARY
 const ACTIONS = ['put', 'delete', 'lock'] as const satisfies readonly LockRow['action'][]
 const LOCK_HEADER_BYTES = 37
 
-/** The most bytes of a version's payload that come before its value. */
-export const MAX_VERSION_HEADER_BYTES = 17
+/** Returns how many bytes of a version's payload come before its value, given its first byte. */
+export const versionHeaderBytes = (flags: number): number =>
+  1 + ((flags & HAS_START) === 0 ? 0 : 8) + ((flags & HAS_EXPIRY) === 0 ? 0 : 8)
 
 export function versionPayloadBytes(version: VersionRow): number {
   const startTs = version.startTs === version.commitTs ? 0 : 8

@@ -10,7 +10,7 @@
 
 import type { ValueArea } from '../../../storage/values/area.ts'
 import { ALL_DATA, isVersionKey } from './keyspace.ts'
-import { MAX_VERSION_HEADER_BYTES } from './payloads.ts'
+import { versionHeaderBytes } from './payloads.ts'
 
 /**
  * A version goes to a file if its record is longer than `largeBytes`. `isUpgraded` says whether the
@@ -19,7 +19,7 @@ import { MAX_VERSION_HEADER_BYTES } from './payloads.ts'
 export const versionArea = (largeBytes: number, isUpgraded: () => boolean): ValueArea => ({
   series: 'versions',
   range: ALL_DATA,
-  headerBytes: MAX_VERSION_HEADER_BYTES,
+  headerBytesOf: (payload) => versionHeaderBytes(payload[0] ?? 0),
   // A scan needs one read for each row, and a region already blocks to read a single row from
   // LevelDB.
   mayBlock: true,

@@ -350,10 +350,15 @@ export class Evaluator {
   /**
    * Returns the version of a key that is visible at `readTs`, if it is cached. Version 0 means that
    * the key is absent.
+   *
+   * The first get of a key that was only written gets no answer. The caller would look the row up
+   * by its exact key, which blocks the thread and makes LevelDB compact the files that it passes.
+   * That pays only for keys that are read again and again, and most keys of a load are not.
    */
   cachedVersion(key: Bytes, readTs: Timestamp): LiveVersion | undefined {
     const state = this.#cache.get(keyText(key))
-    return state !== undefined && state.newestTs <= readTs ? state.live : undefined
+    if (state === undefined || state.newestTs > readTs) return undefined
+    return state.wasRead || state.live?.version === NO_TS ? state.live : undefined
   }
 
   /** See `VersionCache.beginFill`. */

@@ -15,6 +15,8 @@ interface KeyState {
   readonly rollbackTs: Timestamp
   /** Undefined if it must be read from disk. */
   readonly live: LiveVersion | undefined
+  /** Whether the key was read while it was cached, and not only written. */
+  readonly wasRead: boolean
 }
 
 /** The newest put. `version` is 0 if the key is deleted or was never written. */
@@ -151,6 +153,7 @@ export class VersionCache {
       newestTs: this.#floor,
       rollbackTs: this.#floor,
       live: undefined,
+      wasRead: false,
     }
     this.#set(text, stateAfter(before, version))
   }
@@ -175,7 +178,7 @@ function stateAfter(
   const newestTs = laterTs(before.newestTs, commitTs)
   if (kind === 'lock') return { ...before, newestTs }
   const live = kind === 'put' ? { version: commitTs, expiryMs } : ABSENT
-  return { newestTs, rollbackTs: before.rollbackTs, live }
+  return { ...before, newestTs, live }
 }
 
 function stateOf(rows: readonly VersionRow[]): KeyState {
@@ -184,15 +187,10 @@ function stateOf(rows: readonly VersionRow[]): KeyState {
   for (const { kind, commitTs, overlapped, expiryMs } of rows) {
     if (kind === 'rollback' || overlapped) rollbackTs = laterTs(rollbackTs, commitTs)
     if (kind !== 'rollback') newestTs = laterTs(newestTs, commitTs)
-    if (kind === 'put')
-      return boundRollbacks({ newestTs, rollbackTs, live: { version: commitTs, expiryMs } })
-    if (kind === 'delete') return boundRollbacks({ newestTs, rollbackTs, live: ABSENT })
+    if (kind !== 'put' && kind !== 'delete') continue
+    const live = kind === 'put' ? { version: commitTs, expiryMs } : ABSENT
+    // Rollbacks below the newest put or delete were not read, so that version is their bound.
+    return { newestTs, rollbackTs: laterTs(rollbackTs, newestTs), live, wasRead: true }
   }
-  return { newestTs, rollbackTs, live: ABSENT }
+  return { newestTs, rollbackTs, live: ABSENT, wasRead: true }
 }
-
-/** Rollbacks below the newest put or delete were not read, so that version is their bound. */
-const boundRollbacks = (state: KeyState): KeyState => ({
-  ...state,
-  rollbackTs: laterTs(state.rollbackTs, state.newestTs),
-})
