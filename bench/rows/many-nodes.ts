@@ -13,7 +13,7 @@ const LOST_SHARE = 1 / 10
 const REGIONS_PER_NODE = 2
 const RECORDS_PER_REGION = 100
 const TABLE = 'spread'
-const IDLE_SECONDS = 30
+const IDLE_SECONDS = 10
 
 const SETTINGS = {
   cluster: 'many-nodes',

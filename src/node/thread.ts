@@ -123,7 +123,7 @@ export function setUpThread(options: ThreadOptions): NodeThread {
       const shardOf = (group: GroupId) =>
         shardOfKey(actorKeyOfGroup(services.actors, group), tree.workers)
       const areas = valueAreasOf(services.actors, tree, deps, shard)
-      // Of the key-value groups, only the first keeps its large values in files.
+      // The first key-value group keeps its large values in files, and the others do not.
       const [{ id: first }] = spec.groups
       if (shardOf(first) === shard)
         areas.push(groupArea(groupRange(first), STORE_LIMITS.largeBytes))

@@ -69,7 +69,7 @@ interface ShardStoreOptions {
 export class ShardStore implements Store {
   readonly #options: ShardStoreOptions
   readonly #rows: SizedStore
-  /** One for each area. Each wraps the one before it, and the last is `#rows`. */
+  /** The store of each area. Each wraps the one before it, and the last is `#rows`. */
   readonly #values: LargeValues[] = []
   readonly #log: SegmentLog
   readonly #reclaimer: Reclaimer

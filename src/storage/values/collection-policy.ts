@@ -33,7 +33,7 @@ export interface Situation extends Leftovers {
   readonly newBytes: number
   /** The size of the area in LevelDB, all of which a pass reads. */
   readonly rowBytes: number
-  /** It is negative on a full disk. */
+  /** The free space that clients' writes may still use, which is negative on a full disk. */
   readonly roomBytes: number
   /** The time since the last pass, or since the shard started. */
   readonly elapsedMs: number

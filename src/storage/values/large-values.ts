@@ -212,7 +212,8 @@ export class LargeValues implements SizedStore {
     if (omitted === 0) return 0
     const { files, limits } = this.#options
     this.#fileCount ??= files.list().length
-    // One huge value among the first rows must not make a range of small rows look huge.
+    // The size of all files caps the estimate, because one huge value in the sample would make a
+    // range of small rows look huge.
     return Math.min((rowBytes * omitted) / sampled, this.#fileCount * limits.segmentBytes)
   }
 
