@@ -10,7 +10,7 @@ import { beginMove, type MovePlan } from '../../../core/flaredb/placement/move.t
 import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts'
 import { removeStore } from '../../../core/flaredb/placement/remove-store.ts'
 import { explain } from '../../../core/flaredb/placement/rules.ts'
-import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
+import type { RegionAction, RegionView, StoreLoad, StoreView } from '../../../core/flaredb/placement/types.ts'
 import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import type { OperatorStep, RegionId, RegionPeer } from '../../../core/flaredb/region/types.ts'
 import { memberNamed } from '../../../core/membership/roster.ts'
@@ -261,6 +261,25 @@ export class Admin {
       : `${merge.rule}: destroying the peers of merged region ${merge.source}`
   }
 
+  /**
+   * Returns the load of a store that is not reporting. Its last heartbeat would go on showing the
+   * replicas that have since been replaced.
+   */
+  #loadFromRegions(name: NodeName, last: { load: StoreLoad } | undefined): StoreLoad {
+    const regions = [...this.#state.cluster.regions.all()].filter(({ descriptor }) =>
+      descriptor.peers.some(({ store }) => store === name),
+    )
+    return {
+      peers: regions.length,
+      leaders: regions.filter(({ leader }) => leader === name).length,
+      bytes: regions.reduce((sum, { bytes }) => sum + bytes, 0),
+      freeBytes: last?.load.freeBytes ?? 0,
+      lacksCode: last?.load.lacksCode ?? false,
+      writes: 0,
+      reads: 0,
+    }
+  }
+
   /** Sorted by name. */
   #storeViews(): StoreView[] {
     const { cluster } = this.#state
@@ -269,17 +288,16 @@ export class Admin {
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .map(({ name, incarnation, state, labels }) => {
         const heartbeat = cluster.lastHeartbeat(name)
-        // Until a store sends a heartbeat, its load is estimated from the region descriptors.
-        const { peers, leaders, bytes } = view.load(name)
-        const unknown = { freeBytes: 0, writes: 0, reads: 0, lacksCode: false }
-        const load = heartbeat?.load ?? { peers, leaders, bytes, ...unknown }
+        const contact = view.liveness(name)
+        const load =
+          contact === 'live' && heartbeat ? heartbeat.load : this.#loadFromRegions(name, heartbeat)
         const heartbeatAgeMs = this.#ageMs(heartbeat?.atMs)
         return {
           name,
           incarnation,
           state,
           labels,
-          contact: view.liveness(name),
+          contact,
           heartbeatAgeMs,
           load,
         }

@@ -16,7 +16,7 @@ export interface PlacementLimits {
   readonly leaderZone?: string | undefined
   /** A store with less free space receives no new replicas. */
   readonly minFreeBytes: number
-  /** Concurrent moves to or from one store, and in the whole cluster. */
+  /** Concurrent moves to or from one running store, and in the whole cluster. */
   readonly maxMovesPerStore: number
   readonly maxMoves: number
   /** A move is cancelled if its learner has not caught up within this time. */

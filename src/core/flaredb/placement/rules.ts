@@ -525,7 +525,10 @@ function applyLimits(
   const postpone = (cause: string): RuleResult => noOperator(`${result.reason}, but ${cause}`)
   if (view.cluster.moves.size >= maxMoves)
     return postpone(`${maxMoves} moves are already in progress`)
-  const from = descriptor.peers.find(({ peer }) => peer === result.remove)?.store
+  // A store that is down does no work for a move. If it counted, a large cluster would replace its
+  // replicas no faster than a small one.
+  const leaving = descriptor.peers.find(({ peer }) => peer === result.remove)
+  const from = leaving && view.isLive(leaving) ? leaving.store : undefined
   for (const name of [from, result.to?.name]) {
     if (name !== undefined && view.load(name).moves >= maxMovesPerStore) {
       return postpone(`store ${name} is already part of ${maxMovesPerStore} moves`)

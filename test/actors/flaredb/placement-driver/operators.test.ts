@@ -197,6 +197,8 @@ test('the replicas of a store that stays down are moved to another store', async
     const stores = await driver.storesOf(id)
     return !stores.includes(victim) && stores.length === 3 && (await driver.isSettled())
   })
+  const listed = (await driver.stores()).find(({ name }) => name === victim)
+  assert.equal(listed?.load.peers, 0, 'the list does not repeat the last heartbeat of the store')
   await cluster.putAnywhere('a', '2')
 })
 

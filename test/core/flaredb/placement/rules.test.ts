@@ -43,9 +43,9 @@ function clusterOf({ zones, regions }: typeof settings extends fc.Arbitrary<infe
 function assertLimits(cluster: ModelCluster): void {
   const { moves } = cluster.state
   assert.ok(moves.size <= LIMITS.maxMoves)
-  for (const name of cluster.stores.keys()) {
+  for (const { name, alive } of cluster.stores.values()) {
     assert.ok(
-      cluster.view.load(name).moves <= LIMITS.maxMovesPerStore,
+      !alive || cluster.view.load(name).moves <= LIMITS.maxMovesPerStore,
       `${name} is part of too many moves`,
     )
   }
@@ -161,6 +161,17 @@ test('moves in progress count, so an empty store is not assigned more than its s
   for (let i = 1; i <= 40; i++) cluster.region(i, names.slice(0, 3))
   const decisions = cluster.round().filter(({ operator }) => operator.type === 'move')
   assert.equal(decisions.length, 30)
+})
+
+test('the replicas of a dead store are replaced as fast as the other stores can take them', () => {
+  const cluster = new ModelCluster()
+  const names = Array.from({ length: 20 }, (_, i) => cluster.store(`n${i + 1}`))
+  const [first, second, dead] = names as [NodeName, NodeName, NodeName]
+  for (let i = 1; i <= 10; i++) cluster.region(i, [first, second, dead])
+  cluster.sendHeartbeats()
+  ;(cluster.stores.get(dead) as ModelStore).alive = false
+  cluster.nowMs += LIMITS.deadMs + 1
+  assert.equal(cluster.round().filter(({ rule }) => rule === 'replace-lost').length, 10)
 })
 
 /** Scenarios for a region on n1, n2 and n3, with the expected explanation and final placement. */
