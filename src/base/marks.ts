@@ -113,6 +113,7 @@ export const MARKS = [
   'region.commit-merge',
   'region.converting',
   'region.install-resumed',
+  'region.installed-in-place',
   'region.loading-merge-source',
   'region.lock-resolved',
   'region.lock-wait-full',

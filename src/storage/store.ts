@@ -8,7 +8,7 @@
  * own (see record.ts).
  */
 
-import { type Bytes, concatBytes, equalBytes } from '../base/bytes.ts'
+import { type Bytes, compareBytes, concatBytes, equalBytes } from '../base/bytes.ts'
 import type { RaftLogStore } from './raft-log.ts'
 
 export type PutOp = { readonly type: 'put'; readonly key: Bytes; readonly value: Bytes }
@@ -148,3 +148,6 @@ export const matchingPuts = (
 /** Converts a key to a string that sorts in the same order, for use in maps. */
 export const keyToString = (key: Bytes): string =>
   Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
+
+export const contains = ({ from, to }: KeyRange, key: Bytes): boolean =>
+  compareBytes(from, key) <= 0 && compareBytes(key, to) < 0

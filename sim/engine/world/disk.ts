@@ -24,6 +24,7 @@ import { decodeBlock, opsOf } from '../../../src/storage/segments/format.ts'
 import { ShardStore, type StoreLimits } from '../../../src/storage/shard-store.ts'
 import {
   type Callback,
+  contains,
   type KeyRange,
   matchingPuts,
   type Page,
@@ -35,7 +36,7 @@ import {
   type StoreOp,
   type StoreStats,
 } from '../../../src/storage/store.ts'
-import { contains, type OpenArea } from '../../../src/storage/values/area.ts'
+import type { OpenArea } from '../../../src/storage/values/area.ts'
 import { decodePointer } from '../../../src/storage/values/pointer.ts'
 import type { Delay } from '../faults/schedule.ts'
 import { FILE_BYTES, SimCompactor } from './compactor.ts'

@@ -2,10 +2,11 @@
  * Replaces a peer's data and log with a staged snapshot.
  *
  * A durable marker is written first. Then the log is deleted and the service's plan is executed,
- * one page per batch. The last batch removes the marker and sets the log's base. After a crash,
- * recovery finds the marker and repeats all steps.
+ * one page per batch. The last batch removes the marker, and sets the log's base and the applied
+ * index. After a crash, recovery finds the marker and repeats all steps.
  */
 
+import { must } from '../../base/assert.ts'
 import { type Bytes, concatBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId } from '../../base/ids.ts'
 import type { SnapshotMeta } from '../../core/raft/types.ts'
@@ -58,15 +59,24 @@ export function installSnapshot(
   const keys = new GroupKeys(group)
   const marker = keys.installing()
   const staging = stagingRange(group)
+  const stagedApplied = concatBytes(staging.from, keys.applied())
 
+  /** The applied index waits for the last batch, because a repeated plan may depend on it. */
   function copy(): void {
     const prefix = staging.from.length
     const put = ([key, value]: Row): StoreOp => ({ type: 'put', key: key.subarray(prefix), value })
-    rewriteRanges(disk, plan.copy ? [staging] : [], put, finish)
+    const others = [
+      { from: staging.from, to: stagedApplied },
+      { from: concatBytes(stagedApplied, Uint8Array.of(0)), to: staging.to },
+    ]
+    rewriteRanges(disk, others, put, () =>
+      finish([put([stagedApplied, must(disk.read(stagedApplied), 'a snapshot has its index')])]),
+    )
   }
 
-  function finish(): void {
-    disk.write([{ type: 'delete', key: marker }, baseOp(keys, snapshot), ...plan.finalOps])
+  function finish(copied: readonly StoreOp[] = []): void {
+    const own: StoreOp[] = [{ type: 'delete', key: marker }, baseOp(keys, snapshot)]
+    disk.write([...copied, ...own, ...plan.finalOps])
     disk.whenDurable(onInstalled)
   }
 
@@ -74,5 +84,5 @@ export function installSnapshot(
   disk.write([{ type: 'put', key: marker, value: sealRecord(marker, payload) }])
   disk.writeLog([clearLogOp(group)])
   // A row whose lazy deletion is pending would escape the scan, and return after a crash.
-  disk.whenAllDurable(() => deleteRanges(disk, plan.clear, copy))
+  disk.whenAllDurable(() => deleteRanges(disk, plan.clear, plan.copy ? copy : finish))
 }

@@ -4,11 +4,10 @@
  * acknowledged chunk is durable.
  */
 
-import { compareBytes } from '../../base/bytes.ts'
 import type { RaftMachine } from '../../core/raft/machine.ts'
 import type { Caller, Context } from '../../runtime/index.ts'
 import { CorruptRecord, openRecord } from '../../storage/record.ts'
-import type { KeyRange, PutOp, Row } from '../../storage/store.ts'
+import { contains, type PutOp, type Row } from '../../storage/store.ts'
 import type { DiskAdmission } from './admission.ts'
 import { deleteRanges } from './io.ts'
 import {
@@ -186,6 +185,3 @@ export class SnapshotReceiver<Header> {
     })
   }
 }
-
-const contains = (range: KeyRange, key: Uint8Array): boolean =>
-  compareBytes(key, range.from) >= 0 && compareBytes(key, range.to) < 0

@@ -10,6 +10,7 @@ import { ClassicLevel, type Iterator as LevelIterator } from 'classic-level'
 import type { Bytes } from '../../base/bytes.ts'
 import {
   type Callback,
+  contains,
   type KeyRange,
   matchingPuts,
   type Page,
@@ -20,7 +21,6 @@ import {
   type StoreOp,
   type StoreStats,
 } from '../store.ts'
-import { contains } from '../values/area.ts'
 import { withLock } from './thread-lock.ts'
 
 /** Tuned on the put benchmark. */

@@ -52,8 +52,5 @@ export const groupArea = (range: KeyRange, largeBytes: number): OpenArea => ({
   writer: SOLE_WRITER,
 })
 
-export const contains = ({ from, to }: KeyRange, key: Bytes): boolean =>
-  compareBytes(from, key) <= 0 && compareBytes(key, to) < 0
-
 export const overlap = (a: KeyRange, b: KeyRange): boolean =>
   compareBytes(a.from, b.to) < 0 && compareBytes(b.from, a.to) < 0

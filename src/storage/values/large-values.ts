@@ -15,6 +15,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { CorruptRecord } from '../record.ts'
 import {
   type Callback,
+  contains,
   countWithin,
   type KeyRange,
   omittedBytesOf,
@@ -27,7 +28,7 @@ import {
   type StoreStats,
   shortenedRow,
 } from '../store.ts'
-import { contains, overlap } from './area.ts'
+import { overlap } from './area.ts'
 import { Collector, type CollectorOptions } from './collector.ts'
 import { decodePointer, headerRecordOf, type Pointer } from './pointer.ts'
 import { readWriter } from './progress.ts'

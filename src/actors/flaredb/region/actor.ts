@@ -5,6 +5,7 @@
 
 import { must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
+import { VERSION_0_6 } from '../../../base/versions.ts'
 import { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
 import { Pacer } from '../../../core/flaredb/region/pacer.ts'
 import { ScanCacheBudget } from '../../../core/flaredb/region/read/scan-cache-budget.ts'
@@ -200,6 +201,7 @@ class RegionActor implements Actor<RegionProtocol> {
           scanSlots,
           pacer,
           leases,
+          isUpgraded: () => nodeDeps.versions().disk >= VERSION_0_6,
         },
         coprocessor,
       )

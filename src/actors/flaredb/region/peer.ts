@@ -46,6 +46,11 @@ import { SplitChildren } from './split-children.ts'
 import { Splits } from './splits.ts'
 import { regionStatus } from './status.ts'
 
+interface PeerOptions extends Omit<ReplicaOptions, 'machine' | 'snapshots'> {
+  /** Whether the data directory has the version of Plasma 0.6. */
+  readonly isUpgraded: () => boolean
+}
+
 /** Why a peer must be destroyed. `dropped`: its namespace was deleted. */
 export type DestroyReason = 'merged' | 'removed' | 'dropped'
 
@@ -82,8 +87,9 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   #removal: 'removed' | 'dropped' | undefined
   #leaderReported = false
 
-  constructor(options: Omit<ReplicaOptions, 'machine' | 'snapshots'>, coprocessor: Coprocessor) {
-    const replica = new Replica({ ...options, machine: this, snapshots: new RegionSnapshots(this) })
+  constructor(options: PeerOptions, coprocessor: Coprocessor) {
+    const snapshots = new RegionSnapshots(this, options.isUpgraded)
+    const replica = new Replica({ ...options, machine: this, snapshots })
     const own = replica.descriptor.namespace === RESERVED_NAMESPACE.id ? coprocessor : undefined
     const leadership = new Leadership(replica)
     this.replica = replica

@@ -29,6 +29,7 @@ export function scanReplica(
   const { state, isEventual } = replica
   const holdsRows = (): boolean =>
     replica.intact &&
+    !replica.isEmpty &&
     replica.state === state &&
     replica.isEventual === isEventual &&
     containsRange(replica.descriptor, request)

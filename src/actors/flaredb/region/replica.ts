@@ -183,6 +183,11 @@ export class Replica implements Peers<RegionDescriptor> {
     return { reason: 'busy', retryMs }
   }
 
+  /** Whether the peer awaits its first snapshot. Its range may hold a part of that snapshot. */
+  get isEmpty(): boolean {
+    return this.state.appliedIndex === 0
+  }
+
   get isLeader(): boolean {
     return this.raftPeer.isLeader
   }

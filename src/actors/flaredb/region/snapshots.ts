@@ -4,12 +4,25 @@
  * Metadata and sessions are exactly those of the snapshot's index. Data rows may be newer. That is
  * safe because entries contain the resulting rows, and the receiver applies them before it can
  * lead.
+ *
+ * A peer that has data must keep it until a snapshot is complete, so it stages the incoming rows,
+ * and then copies them to their keys. An *empty* peer, which a move has just created, writes the
+ * versions straight to their keys. That saves most of a move's work, and is safe because nothing
+ * reads the range of an empty peer. The range is emptied before each transfer, like any staging.
  */
 
+import { assert } from '../../../base/assert.ts'
+import { overlaps } from '../../../core/flaredb/region/descriptor.ts'
 import type { ReplicaMeta } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import type { KeyRange, StoreOp } from '../../../storage/store.ts'
+import {
+  contains,
+  type KeyRange,
+  type PutOp,
+  type Row,
+  type StoreOp,
+} from '../../../storage/store.ts'
 import type { NodeActorOptions } from '../../options.ts'
 import { readStaged, stagingForCopy } from '../../raft-peer/snapshot-install.ts'
 import type {
@@ -37,9 +50,15 @@ export interface SnapshotOwner {
 
 export class RegionSnapshots implements Snapshots<RegionDescriptor> {
   readonly #owner: SnapshotOwner
+  readonly #isUpgraded: () => boolean
 
-  constructor(owner: SnapshotOwner) {
+  /**
+   * `isUpgraded` says whether the data directory has the version of Plasma 0.6. If Plasma 0.5
+   * resumed an installation, it would delete the versions that are already in place.
+   */
+  constructor(owner: SnapshotOwner, isUpgraded: () => boolean) {
     this.#owner = owner
+    this.#isUpgraded = isUpgraded
   }
 
   create(): OutgoingSnapshot<RegionDescriptor> {
@@ -73,9 +92,18 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
     return [...dataRanges(descriptor), keys.section('a'), keys.section('d'), keys.section('s')]
   }
 
-  /** Data keys contain no region ID that could be switched, so staged rows must be copied. */
   staging(): Staging {
-    return stagingForCopy(regionGroup(this.#owner.replica.id))
+    const { id, data, descriptor, isEmpty } = this.#owner.replica
+    const forCopy = stagingForCopy(regionGroup(id))
+    if (!isEmpty) return forCopy
+    const versions = data.versions(descriptor)
+    const isUpgraded = this.#isUpgraded()
+    const put = (row: Row): PutOp[] => {
+      const [key, value] = row
+      if (!isUpgraded || !contains(versions, key)) return forCopy.puts([row])
+      return [{ type: 'put', key, value }]
+    }
+    return { ranges: [...forCopy.ranges, versions], puts: (rows) => rows.flatMap(put) }
   }
 
   /** Eventual rows outside the new range are handed off first, unless the region is now strong. */
@@ -118,9 +146,16 @@ export function planInstall(
   const keys = regionKeys(region)
   const staged = readStagedMeta(context, region)
   const source = staged?.mergedSource && readSealedSource(context, staged.mergedSource)
-  const clear = dataRanges(requireMeta(context, region).descriptor)
+  const { descriptor, appliedIndex } = requireMeta(context, region)
+  // An empty peer has no rows but those of this snapshot.
+  const clear = appliedIndex === 0 ? [] : dataRanges(descriptor)
+  if (appliedIndex === 0) context.mark('region.installed-in-place')
   const finalOps: StoreOp[] = []
   if (source !== undefined) {
+    assert(
+      appliedIndex > 0 || !overlaps(source.descriptor, descriptor),
+      "an empty peer's range has no other peer on its store",
+    )
     clear.push(...dataRanges(source.descriptor))
     finalOps.push(sourceTombstoneOp(source.descriptor, options))
   }

@@ -13,7 +13,7 @@ test('a peer accepts no older version, and a sealed source only a newer one', as
   const cluster = await MergeCluster.withTwoRegions()
   const leader = await cluster.waitForServing(LEFT)
   const state = cluster.peer(leader, LEFT)?.state
-  const snapshots = new RegionSnapshots({ replica: { state } } as SnapshotOwner)
+  const snapshots = new RegionSnapshots({ replica: { state } } as SnapshotOwner, () => true)
   const accepts = (versionsAhead: number): boolean => {
     const { epoch, ...rest } = cluster.descriptorOf(LEFT, leader)
     const version = epoch.version + versionsAhead
