@@ -16,6 +16,7 @@ import {
   ReplicaState,
 } from '../../client/flaredb/index.ts'
 import { EXIT, formatSize } from '../output.ts'
+import { barOf } from '../progress.ts'
 import { findDamage, printDamage, summaryOf } from './recover.ts'
 import { type Session, withSession } from './run.ts'
 
@@ -69,7 +70,7 @@ async function fsck({ db, namespace, out, options }: Session) {
   let bad = 0
   let unknown = 0
   for (const [position, { id }] of regions.entries()) {
-    render?.(` region ${id}: ${position} of ${regions.length} compared`)
+    render?.(` ${barOf(position / regions.length)}  ${position} of ${regions.length} regions compared`)
     const { index, checked } = await compare(db, id)
     for (const { replica, status } of checked) {
       if (status === 'corrupt' || status === 'differs') bad++

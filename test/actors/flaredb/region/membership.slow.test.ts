@@ -306,10 +306,41 @@ test('an interrupted snapshot transfer resumes where it stopped', async () => {
   assert.deepEqual([await rowsOn(cluster, leader), await rowsOn(cluster, n4)], [31, 31])
 })
 
+test('a new peer writes each version of its first snapshot once', async () => {
+  const cluster = await regionOnThreeNodes()
+  let writes = 0
+  cluster.onCommit = (name, ops) => {
+    if (name === n4) writes += ops.filter(({ key }) => Buffer.from(key).includes('k17')).length
+    return true
+  }
+  await addLearner(cluster)
+  assert.equal(writes, 1)
+})
+
+test('a new peer that restarts deletes the part of a snapshot that it has received', async () => {
+  const cluster = await regionOnThreeNodes({ snapshotChunkBytes: 200 })
+  let batches = 0
+  cluster.onCommit = (name) => {
+    if (name === n4 && ++batches === 8)
+      for (const other of cluster.names.slice(0, 3)) cluster.world.partition(other, n4)
+    return true
+  }
+  await cluster.sendStep(add)
+  await cluster.until(() => batches >= 8, 'half of the snapshot is staged')
+  assert.ok((await rowsOn(cluster, n4)) > 0)
+  cluster.crash(n4)
+  cluster.start(n4)
+  await cluster.world.advance(1000)
+  assert.equal(await rowsOn(cluster, n4), 0)
+})
+
 test('a peer that is destroyed during a snapshot transfer deletes the staged rows', async () => {
   const cluster = await regionOnThreeNodes({ snapshotChunkBytes: 200 })
   const leader = await cluster.waitForServing()
-  const staged = () => rowsOf(cluster, n4, stagingRange(regionGroup(FIRST)))
+  const staged = async () => [
+    ...(await rowsOf(cluster, n4, stagingRange(regionGroup(FIRST)))),
+    ...(await rowsOf(cluster, n4)),
+  ]
   let batches = 0
   cluster.onCommit = (name) => {
     if (name === n4 && ++batches === 8) cluster.world.partition(leader, n4)
