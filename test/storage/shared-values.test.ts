@@ -38,6 +38,7 @@ const remove = (name: string): StoreOp => ({
 class Shards {
   readonly disk: SimDisk
   stores: ShardStore[] = []
+  readonly marks: string[] = []
   readonly #scheduler: Scheduler
   #close = (): void => {}
 
@@ -52,13 +53,14 @@ class Shards {
     return this.disk.files(AREA.series).bytes
   }
 
-  restart(count: number): void {
+  restart(count: number, limits = LIMITS): void {
     this.#close()
     const { openShard, close } = this.disk.open()
     this.#close = close
+    const mark = (name: string): void => void this.marks.push(name)
     this.stores = Array.from({ length: count }, (_, index) => {
       const areas = [{ ...AREA, headerBytesOf: () => 3, writer: { index, count } }]
-      return openShard({ shard: index, limits: LIMITS, areas, mark: () => {} }).store
+      return openShard({ shard: index, limits, areas, mark }).store
     })
     for (const store of this.stores) store.startReclaiming()
     this.run()
@@ -131,6 +133,21 @@ describe('values that several shards write', () => {
     shards.disk.freeBytes = 9 * VALUE_BYTES
     shards.wait()
     assert.equal(shards.fileBytes, 88 * VALUE_BYTES)
+  })
+
+  it('are freed soon after a restart, in full batches, even among very many other rows', () => {
+    const shards = new Shards(1)
+    const smallRows = ALL.flatMap((name) =>
+      names(50).map((suffix): StoreOp => {
+        const key = keyBytes(`${name}/${suffix}`.padEnd(1000))
+        return { type: 'put', key, value: sealRecord(key, new Uint8Array()) }
+      }),
+    )
+    shards.write(0, [...smallRows, ...ALL.map(put), ...ALL.filter((_, i) => i % 2 > 0).map(remove)])
+    shards.restart(1, { ...LIMITS, moveBytes: 25 * VALUE_BYTES })
+    shards.wait()
+    assert.equal(shards.fileBytes, 50 * VALUE_BYTES)
+    assert.equal(shards.marks.filter((name) => name === 'values.moved').length, 2)
   })
 
   it('are not read by a scan that omits values, which reports their sizes', () => {

@@ -47,9 +47,13 @@ export class OpenFiles {
     )
   }
 
-  /** Returns the descriptor of a file that is open now, for a read that blocks. */
+  /** Returns the descriptor of a file that is open now, for a read that blocks. It counts as used. */
   peek(path: string): number | undefined {
-    return this.#files.get(path)?.openFd
+    const file = this.#files.get(path)
+    if (file === undefined) return undefined
+    this.#files.delete(path)
+    this.#files.set(path, file)
+    return file.openFd
   }
 
   /** Closes a file once its earlier reads have ended. Never rejects. */

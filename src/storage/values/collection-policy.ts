@@ -35,7 +35,7 @@ export interface Situation extends Leftovers {
   readonly rowBytes: number
   /** The free space that clients' writes may still use, which is negative on a full disk. */
   readonly roomBytes: number
-  /** The time since the last pass, or since the shard started. */
+  /** The time since the last pass. */
   readonly elapsedMs: number
 }
 

@@ -72,7 +72,9 @@ export class Collector {
   readonly #passes = new Steps()
   #isChecking = false
   #isClosed = false
+  /** The time since the last pass, or since the shard started. */
   #elapsedMs = 0
+  #hasRunPass = false
 
   constructor(options: CollectorOptions, log: ValueLog, writer: ValueWriter) {
     this.#options = options
@@ -114,7 +116,11 @@ export class Collector {
     const newBytes = (yield* this.#freedBytes()) - countedBytes
     if (newBytes + left.deferredBytes + left.costlyBytes < limits.reclaimBytes) return
     const rowBytes = yield* perform<number>((done) => store.sizeOf(area.range, done))
-    const [roomBytes, elapsedMs] = [this.#roomBytes(), this.#elapsedMs]
+    // The last pass of an earlier run may be long ago. If each start began the whole wait again, a
+    // large node that often restarts would never collect a small share of garbage.
+    const isOverdue = !this.#hasRunPass && this.#elapsedMs >= limits.quietMs
+    const elapsedMs = isOverdue ? Number.POSITIVE_INFINITY : this.#elapsedMs
+    const roomBytes = this.#roomBytes()
     const due = duePass({ ...left, newBytes, rowBytes, roomBytes, elapsedMs }, limits)
     if (due !== undefined) yield* this.#pass(due.mayDefer)
   }
@@ -136,6 +142,7 @@ export class Collector {
     const progress = collectorOp(area.series, { countedBytes, ...left })
     yield* perform((done) => store.commit([progress], done))
     this.#elapsedMs = 0
+    this.#hasRunPass = true
   }
 
   /** Returns the sum of all writers, which never falls. */
@@ -177,18 +184,27 @@ export class Collector {
   /** Moves the live values out of these files, and removes each as soon as it has none. */
   *#evacuate(emptying: Emptying): Procedure {
     yield* this.#remove(takeEmpty(emptying))
+    const { moveBytes } = this.#options.limits
+    // A batch costs two syncs and stops the other shards, so it gathers the rows of many pages.
+    const moving: PointerRow[] = []
+    let movingBytes = 0
     for (let range = this.#rangeIf(emptying.size > 0); range !== undefined; ) {
       const { rows, rest } = yield* this.#readPointers(range)
-      const moving = rows.filter(({ pointer }) => emptying.has(pointer.segment))
-      while (moving.length > 0) {
-        const sizes = moving.map(({ pointer }) => pointer.length)
-        const batch = moving.splice(0, countWithin(sizes, this.#options.limits.moveBytes))
-        yield* this.#move(batch)
-        for (const { segment, length } of batch.map(({ pointer }) => pointer))
-          emptying.set(segment, (emptying.get(segment) as number) - length)
-        yield* this.#remove(takeEmpty(emptying))
+      for (const row of rows.filter(({ pointer }) => emptying.has(pointer.segment))) {
+        moving.push(row)
+        movingBytes += row.pointer.length
       }
       range = rest
+      while (movingBytes >= (range === undefined ? 1 : moveBytes)) {
+        const sizes = moving.map(({ pointer }) => pointer.length)
+        const batch = moving.splice(0, countWithin(sizes, moveBytes))
+        yield* this.#move(batch)
+        for (const { segment, length } of batch.map(({ pointer }) => pointer)) {
+          emptying.set(segment, (emptying.get(segment) as number) - length)
+          movingBytes -= length
+        }
+        yield* this.#remove(takeEmpty(emptying))
+      }
     }
     // These files seemed to have more live values, but those were deleted after the count.
     yield* this.#remove([...emptying.keys()])

@@ -10,7 +10,12 @@ import { beginMove, type MovePlan } from '../../../core/flaredb/placement/move.t
 import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts'
 import { removeStore } from '../../../core/flaredb/placement/remove-store.ts'
 import { explain } from '../../../core/flaredb/placement/rules.ts'
-import type { RegionAction, RegionView, StoreLoad, StoreView } from '../../../core/flaredb/placement/types.ts'
+import type {
+  RegionAction,
+  RegionView,
+  StoreLoad,
+  StoreView,
+} from '../../../core/flaredb/placement/types.ts'
 import { firstPage } from '../../../core/flaredb/region/pages.ts'
 import type { OperatorStep, RegionId, RegionPeer } from '../../../core/flaredb/region/types.ts'
 import { memberNamed } from '../../../core/membership/roster.ts'
@@ -52,6 +57,9 @@ const REFUSALS: Readonly<Record<string, string>> = {
   'not-a-voter': 'its replica on that store is a learner',
   'region epoch mismatch: stale': 'it has just been split, merged or moved; try again',
 }
+
+type ReplicaCounts = Pick<StoreLoad, 'peers' | 'leaders' | 'bytes'>
+const NO_REPLICAS: ReplicaCounts = { peers: 0, leaders: 0, bytes: 0 }
 
 export class Admin {
   readonly #state: LeaderState
@@ -261,36 +269,35 @@ export class Admin {
       : `${merge.rule}: destroying the peers of merged region ${merge.source}`
   }
 
-  /**
-   * Returns the load of a store that is not reporting. Its last heartbeat would go on showing the
-   * replicas that have since been replaced.
-   */
-  #loadFromRegions(name: NodeName, last: { load: StoreLoad } | undefined): StoreLoad {
-    const regions = [...this.#state.cluster.regions.all()].filter(({ descriptor }) =>
-      descriptor.peers.some(({ store }) => store === name),
-    )
-    return {
-      peers: regions.length,
-      leaders: regions.filter(({ leader }) => leader === name).length,
-      bytes: regions.reduce((sum, { bytes }) => sum + bytes, 0),
-      freeBytes: last?.load.freeBytes ?? 0,
-      lacksCode: last?.load.lacksCode ?? false,
-      writes: 0,
-      reads: 0,
+  /** Returns what the regions' descriptors say about each store that has a replica. */
+  #countReplicas(): Map<NodeName, ReplicaCounts> {
+    const counts = new Map<NodeName, ReplicaCounts>()
+    for (const { descriptor, leader, bytes } of this.#state.cluster.regions.all()) {
+      for (const { store } of descriptor.peers) {
+        const sum = counts.get(store) ?? NO_REPLICAS
+        const leaders = sum.leaders + Number(store === leader)
+        counts.set(store, { peers: sum.peers + 1, leaders, bytes: sum.bytes + bytes })
+      }
     }
+    return counts
   }
 
   /** Sorted by name. */
   #storeViews(): StoreView[] {
     const { cluster } = this.#state
     const view = this.#state.view()
+    const replicas = this.#countReplicas()
     return [...cluster.stores.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .map(({ name, incarnation, state, labels }) => {
         const heartbeat = cluster.lastHeartbeat(name)
         const contact = view.liveness(name)
-        const load =
-          contact === 'live' && heartbeat ? heartbeat.load : this.#loadFromRegions(name, heartbeat)
+        // The last heartbeat of a store that is down would go on showing the replicas that have
+        // since been replaced.
+        const { freeBytes = 0, lacksCode = false } = heartbeat?.load ?? {}
+        const counts = replicas.get(name) ?? NO_REPLICAS
+        const derived = { ...counts, freeBytes, lacksCode, writes: 0, reads: 0 }
+        const load = contact === 'live' && heartbeat ? heartbeat.load : derived
         const heartbeatAgeMs = this.#ageMs(heartbeat?.atMs)
         return {
           name,

@@ -20,7 +20,7 @@ const ASK_TIMEOUT_MS = 3000
 
 /** Returns the source's metadata, if it is still on this disk and sealed under `source`'s epoch. */
 export function readSealedSource(
-  context: Context,
+  context: Pick<Context, 'read'>,
   source: RegionDescriptor,
 ): ReplicaMeta | undefined {
   const meta = readMeta(source.id, (key) => context.read(key))

@@ -8,11 +8,10 @@
  * A peer that has data must keep it until a snapshot is complete, so it stages the incoming rows,
  * and then copies them to their keys. An *empty* peer, which a move has just created, writes the
  * versions straight to their keys. That saves most of a move's work, and is safe because nothing
- * reads the range of an empty peer. The range is emptied before each transfer, like any staging.
+ * reads the range of an empty peer. Its versions are deleted before each transfer, like staged rows.
  */
 
-import { assert } from '../../../base/assert.ts'
-import { overlaps } from '../../../core/flaredb/region/descriptor.ts'
+import { uncovered } from '../../../core/flaredb/placement/recovery.ts'
 import type { ReplicaMeta } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
@@ -136,10 +135,11 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
 
 /**
  * Clears the peer's current range, which may be wider than the snapshot's. If the snapshot includes
- * a merge whose source peer is still here, it replaces that peer too.
+ * a merge whose source peer is still here, it replaces that peer too. The versions in the range of
+ * an empty peer stay, because they are the snapshot's.
  */
 export function planInstall(
-  context: Context,
+  context: Pick<Context, 'read' | 'mark'>,
   region: RegionId,
   options: NodeActorOptions,
 ): InstallPlan {
@@ -147,16 +147,15 @@ export function planInstall(
   const staged = readStagedMeta(context, region)
   const source = staged?.mergedSource && readSealedSource(context, staged.mergedSource)
   const { descriptor, appliedIndex } = requireMeta(context, region)
-  // An empty peer has no rows but those of this snapshot.
-  const clear = appliedIndex === 0 ? [] : dataRanges(descriptor)
-  if (appliedIndex === 0) context.mark('region.installed-in-place')
+  const isEmpty = appliedIndex === 0
+  const data = new NamespaceKeys(descriptor.namespace)
+  const clear = isEmpty ? [data.locks(descriptor)] : dataRanges(descriptor)
+  if (isEmpty) context.mark('region.installed-in-place')
   const finalOps: StoreOp[] = []
   if (source !== undefined) {
-    assert(
-      appliedIndex > 0 || !overlaps(source.descriptor, descriptor),
-      "an empty peer's range has no other peer on its store",
-    )
-    clear.push(...dataRanges(source.descriptor))
+    // If this plan is being repeated, the descriptor may already be that of the merged region.
+    const others = isEmpty ? uncovered([descriptor], source.descriptor) : [source.descriptor]
+    clear.push(...others.flatMap((range) => [data.versions(range), data.locks(range)]))
     finalOps.push(sourceTombstoneOp(source.descriptor, options))
   }
   // During a change to eventual mode, this peer has missed the rows that were converted so far.
@@ -171,5 +170,8 @@ function dataRanges(descriptor: RegionDescriptor): KeyRange[] {
   return [data.versions(descriptor), data.locks(descriptor)]
 }
 
-const readStagedMeta = (context: Context, region: RegionId): ReplicaMeta | undefined =>
+const readStagedMeta = (
+  context: Pick<Context, 'read'>,
+  region: RegionId,
+): ReplicaMeta | undefined =>
   readMeta(region, (key) => readStaged(context, regionGroup(region), key))

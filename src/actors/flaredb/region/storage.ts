@@ -28,7 +28,7 @@ export function readMeta(
 }
 
 /** Reads the metadata of a peer that must exist. */
-export const requireMeta = (context: Context, region: RegionId): ReplicaMeta =>
+export const requireMeta = (context: Pick<Context, 'read'>, region: RegionId): ReplicaMeta =>
   must(
     readMeta(region, (key) => context.read(key)),
     `region ${region} has metadata on this store`,
