@@ -457,8 +457,8 @@ export const FLARE = [
     'a point read returns only versions that are visible at its timestamp',
     edit(
       'core/flaredb/region/evaluator.ts',
-      'state !== undefined && state.newestTs <= readTs ? state.live',
-      'state !== undefined ? state.live',
+      'state === undefined || state.newestTs > readTs',
+      'state === undefined',
     ),
   ),
   mutant(

@@ -1,7 +1,7 @@
 # An acknowledgement from another region arrives while the sender commits its next message.
 schedule: 1
 name: actor-acknowledges-too-many
-seed: 8
+seed: 15
 cluster: { nodes: 1, flare: { split-size: 1MiB } }
 workload: { actors: true, clients: 6, watchers: 0, operations: 100, think-time: 10ms }
 timeline:

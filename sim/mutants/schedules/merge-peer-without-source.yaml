@@ -1,6 +1,6 @@
 schedule: 1
 name: merge-peer-without-source
-seed: 144
+seed: 151
 cluster: { fidelity: adversarial, compact-entries: 10, keep-entries: 0, flare: { split-size: 1MiB, keep-versions: 6s, timestamp-window: 1s } }
 clocks:
   n1: { skew: 1.816s, drift: 234ppm }

@@ -1,7 +1,7 @@
 # A restarted replica must read the rows that others send, and clients write them meanwhile.
 schedule: 1
 name: row-merged-after-late-read
-seed: 1
+seed: 4
 cluster: { flare: { split-size: 1MiB, keep-tombstones: 24h } }
 workload: { clients: 12, keys: 36, duration: 6s, think-time: 30ms, mix: [eventual-write, eventual-write, reconnect], background: [eventual] }
 timeline:

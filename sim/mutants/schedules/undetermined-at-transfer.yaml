@@ -1,7 +1,7 @@
 # The leader moves again and again, while clients write without a pause.
 schedule: 1
 name: undetermined-at-transfer
-seed: 28
+seed: 31
 cluster: { flare: { split-size: 1MiB } }
 workload: { clients: 8, keys: 18, duration: 2s, think-time: 2ms, mix: [put] }
 timeline:
