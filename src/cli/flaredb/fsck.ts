@@ -70,7 +70,9 @@ async function fsck({ db, namespace, out, options }: Session) {
   let bad = 0
   let unknown = 0
   for (const [position, { id }] of regions.entries()) {
-    render?.(` ${barOf(position / regions.length)}  ${position} of ${regions.length} regions compared`)
+    render?.(
+      ` ${barOf(position / regions.length)}  ${position} of ${regions.length} regions compared`,
+    )
     const { index, checked } = await compare(db, id)
     for (const { replica, status } of checked) {
       if (status === 'corrupt' || status === 'differs') bad++

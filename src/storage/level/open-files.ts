@@ -47,7 +47,9 @@ export class OpenFiles {
     )
   }
 
-  /** Returns the descriptor of a file that is open now, for a read that blocks. It counts as used. */
+  /**
+   * Returns the descriptor of a file that is open now, for a read that blocks. It counts as used.
+   */
   peek(path: string): number | undefined {
     const file = this.#files.get(path)
     if (file === undefined) return undefined

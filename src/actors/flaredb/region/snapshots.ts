@@ -8,7 +8,8 @@
  * A peer that has data must keep it until a snapshot is complete, so it stages the incoming rows,
  * and then copies them to their keys. An *empty* peer, which a move has just created, writes the
  * versions straight to their keys. That saves most of a move's work, and is safe because nothing
- * reads the range of an empty peer. Its versions are deleted before each transfer, like staged rows.
+ * reads the range of an empty peer. Its versions are deleted before each transfer, like staged
+ * rows.
  */
 
 import { uncovered } from '../../../core/flaredb/placement/recovery.ts'

@@ -126,10 +126,22 @@ test('the version caches of a thread share one budget, and evict the keys that a
   for (const cache of caches) assert.equal(cache.bound(keyText(key)), 7n)
 })
 
+const VERSION_OF_K = newVersion({ key: bytesOf('k'), commitTs: timestamp(7n), kind: 'put' })
+
+test('a get finds a version in the cache only once its key has been read', () => {
+  const region = new RegionFixture()
+  const isCached = () => region.evaluator.cachedVersion(bytesOf('k'), MAX_TS) !== undefined
+  region.run(write([put('k', 'v')]))
+  assert.equal(isCached(), false)
+  region.evaluator.beginFill(bytesOf('k'))([VERSION_OF_K], false)
+  region.run(write([put('k', 'w')]))
+  assert.equal(isCached(), true)
+})
+
 test('the budget does not keep the version cache of a former leader', async () => {
   const leadAndResign = () => {
     const region = new RegionFixture()
-    region.run(write([put('k', 'v')]))
+    region.evaluator.beginFill(bytesOf('k'))([VERSION_OF_K], false)
     const entry = new WeakRef(region.evaluator.cachedVersion(bytesOf('k'), MAX_TS) ?? assert.fail())
     region.evaluator.close()
     return { entry, budget: region.cacheBudget }
