@@ -194,16 +194,18 @@ test('a cached latest version is read without a scan, an older version with one'
   const harness = new ReadHarness()
   const { fixture } = harness
   fixture.result(write([put('a', 'old')]))
+  assert.deepEqual(harness.get(['a']), ['a=old'])
+  assert.equal(harness.pages, 1, 'the first get of a key scans')
   const before = fixture.oracle.next()
   fixture.result(write([put('a', 'new')]))
   harness.ask(get(undefined, 'a'))
   harness.confirm()
   assert.deepEqual(harness.takeResult(), ['a=new'])
-  assert.equal(harness.pages, 0)
+  assert.equal(harness.pages, 1)
   harness.ask(get(before, 'a'))
   harness.confirm()
   assert.deepEqual(harness.takeResult(), ['a=old'])
-  assert.equal(harness.pages, 1)
+  assert.equal(harness.pages, 2)
 })
 
 test('only the first get of a key scans, whether or not it exists', () => {
