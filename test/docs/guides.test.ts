@@ -3,7 +3,7 @@
 // @covers README.md docs/guides src/durable/cli src/durable/cli/deploy
 
 import { test } from 'node:test'
-import { unlessInstalled } from '../support/etcd.ts'
+import { findOnPath, unlessInstalled } from '../support/etcd.ts'
 import { readPages } from './examples.ts'
 import { follow } from './follow.ts'
 
@@ -11,6 +11,7 @@ for (const page of readPages('{README,docs/guides/*}.md')) {
   if (page.nodes === undefined) continue
   const commands = page.examples.map((each) => (each.type === 'command' ? each.command : ''))
   const programs = ['script', ...(commands.join().match(/\b(etcdctl|curl)\b/g) ?? [])]
-  const skip = [...new Set(programs)].map((name) => unlessInstalled(name)).find(Boolean) ?? false
+  const skip =
+    [...new Set(programs)].map((name) => unlessInstalled(findOnPath(name))).find(Boolean) ?? false
   test(page.path, { skip }, () => follow(page))
 }
