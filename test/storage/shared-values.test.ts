@@ -135,7 +135,7 @@ describe('values that several shards write', () => {
     assert.equal(shards.fileBytes, 88 * VALUE_BYTES)
   })
 
-  it('are freed soon after a restart, in full batches, even among very many other rows', () => {
+  it('wait among very many other rows until much is garbage, and then move in full batches', () => {
     const shards = new Shards(1)
     const smallRows = ALL.flatMap((name) =>
       names(50).map((suffix): StoreOp => {
@@ -144,7 +144,13 @@ describe('values that several shards write', () => {
       }),
     )
     shards.write(0, [...smallRows, ...ALL.map(put), ...ALL.filter((_, i) => i % 2 > 0).map(remove)])
+    shards.restart(1)
+    for (let i = 0; i < 5; i++) shards.wait()
+    assert.equal(shards.fileBytes, 100 * VALUE_BYTES)
     shards.restart(1, { ...LIMITS, moveBytes: 25 * VALUE_BYTES })
+    // This deletion claims to free twice the size of all rows. The restart has not delayed the
+    // pass.
+    shards.write(0, [{ ...remove('v0'), frees: 10e6 }])
     shards.wait()
     assert.equal(shards.fileBytes, 50 * VALUE_BYTES)
     assert.equal(shards.marks.filter((name) => name === 'values.moved').length, 2)

@@ -35,8 +35,10 @@ export interface Situation extends Leftovers {
   readonly rowBytes: number
   /** The free space that clients' writes may still use, which is negative on a full disk. */
   readonly roomBytes: number
-  /** The time since the last pass. */
+  /** The time since the last pass, or since the shard started. */
   readonly elapsedMs: number
+  /** Whether the shard has yet to run a pass since it started. */
+  readonly isFirst: boolean
 }
 
 export interface FileUse {
@@ -48,8 +50,9 @@ export interface FileUse {
 /** A pass is due once the new garbage is this many times the bytes that the pass would read. */
 const GARBAGE_PER_ROW_BYTE = 4
 /**
- * With less garbage, a pass waits one millisecond for this many bytes that it would read. Such
- * passes then take a few percent of a core.
+ * With less garbage, a pass waits one millisecond for this many bytes that it would read. If it
+ * would read more than it can free, it waits longer in proportion, so that a trickle of overwrites
+ * does not keep a large node scanning.
  */
 const ROW_BYTES_PER_MS = 512
 /** The disk counts as filling up once the garbage exceeds this share of its room. */
@@ -64,20 +67,29 @@ const MIN_SIZE_SHARE = 1 / 8
 
 /** Returns the kind of pass that is due, if any. */
 export function duePass(
-  { newBytes, deferredBytes, costlyBytes, rowBytes, roomBytes, elapsedMs }: Situation,
+  situation: Situation,
   { reclaimBytes, quietMs }: CollectionLimits,
 ): { readonly mayDefer: boolean } | undefined {
+  const { newBytes, deferredBytes, costlyBytes, rowBytes, roomBytes, elapsedMs } = situation
   const exceeds = (bytes: number, limit: number): boolean => bytes >= Math.max(reclaimBytes, limit)
   const toleratedBytes = roomBytes * TOLERATED_ROOM_SHARE
   if (exceeds(newBytes, Math.min(GARBAGE_PER_ROW_BYTE * rowBytes, toleratedBytes)))
     return { mayDefer: true }
-  const hasWaited = elapsedMs >= Math.max(quietMs, rowBytes / ROW_BYTES_PER_MS)
+  const hasWaited = elapsedMs >= Math.max(quietMs, waitMsOf(situation))
   const isDue =
     (hasWaited && exceeds(newBytes + deferredBytes, 0)) ||
     exceeds(deferredBytes, toleratedBytes) ||
     // A pass leaves as much costly garbage as there is room, so a lower limit would repeat it.
     exceeds(costlyBytes, 2 * roomBytes)
   return isDue ? { mayDefer: false } : undefined
+}
+
+/** Returns how long the size of the area makes a pass wait. */
+function waitMsOf({ newBytes, deferredBytes, rowBytes, isFirst }: Situation): number {
+  const periods = Math.max(1, rowBytes / Math.max(1, newBytes + deferredBytes))
+  // The last pass of an earlier run may be long ago. If each start began the wait again, a large
+  // node that often restarts would never collect a small share of garbage.
+  return ((periods - Number(isFirst)) * rowBytes) / ROW_BYTES_PER_MS
 }
 
 /** Returns the files to remove, with the emptiest first, and the garbage that the others keep. */

@@ -116,12 +116,9 @@ export class Collector {
     const newBytes = (yield* this.#freedBytes()) - countedBytes
     if (newBytes + left.deferredBytes + left.costlyBytes < limits.reclaimBytes) return
     const rowBytes = yield* perform<number>((done) => store.sizeOf(area.range, done))
-    // The last pass of an earlier run may be long ago. If each start began the whole wait again, a
-    // large node that often restarts would never collect a small share of garbage.
-    const isOverdue = !this.#hasRunPass && this.#elapsedMs >= limits.quietMs
-    const elapsedMs = isOverdue ? Number.POSITIVE_INFINITY : this.#elapsedMs
+    const history = { elapsedMs: this.#elapsedMs, isFirst: !this.#hasRunPass }
     const roomBytes = this.#roomBytes()
-    const due = duePass({ ...left, newBytes, rowBytes, roomBytes, elapsedMs }, limits)
+    const due = duePass({ ...left, ...history, newBytes, rowBytes, roomBytes }, limits)
     if (due !== undefined) yield* this.#pass(due.mayDefer)
   }
 
