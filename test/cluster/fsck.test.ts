@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
@@ -15,7 +15,7 @@ import { TestCluster } from '../support/cluster.ts'
 import { FLAREDB } from '../support/program.ts'
 
 const VICTIM = 'the-victim'
-/** Incompressible, so that the bytes appear verbatim in the table file. */
+/** The value is large enough to be kept in a file of values, where it appears verbatim. */
 const VALUE = randomBytes(3000)
 
 interface Line {
@@ -73,9 +73,6 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
   it('reports the region and node of a flipped byte with exit code 6, and the cluster keeps serving', async () => {
     const victim = await follower()
     await cluster.child(victim).stop()
-    // Opening the store flushes its write-ahead log into a table.
-    await cluster.startNode(victim)
-    await cluster.child(victim).stop()
     flip(join(cluster.node(victim).data))
     await cluster.startNode(victim)
     let found = await lines()
@@ -112,23 +109,15 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
   }
 })
 
-/**
- * Corrupts the value in the victim's MVCC row. The key suffix distinguishes that row from the Raft
- * log entry.
- */
+/** Corrupts the victim's value in its file. The copy in the Raft log stays intact. */
 function flip(directory: string): void {
-  const key = Buffer.concat([Buffer.from(VICTIM.slice(-6)), Uint8Array.of(0, 1)])
-  const tables = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-  for (const name of tables.filter((file) => file.endsWith('.ldb'))) {
-    const file = join(directory, name)
-    const table = readFileSync(file)
-    for (let offset = table.indexOf(key); offset !== -1; offset = table.indexOf(key, offset + 1)) {
-      const value = table.indexOf(VALUE, offset)
-      if (value === -1 || value > offset + 100) continue
-      table[value + 1000] = (table[value + 1000] as number) ^ 0x10
-      writeFileSync(file, table)
-      return
-    }
+  for (const file of globSync(join(directory, 'store', 'versions-*.seg'))) {
+    const bytes = readFileSync(file)
+    const offset = bytes.indexOf(VALUE)
+    if (offset === -1) continue
+    bytes[offset + 1000] = (bytes[offset + 1000] as number) ^ 0x10
+    writeFileSync(file, bytes)
+    return
   }
-  assert.fail(`no table in ${directory} holds the row`)
+  assert.fail(`no file in ${directory} holds the value`)
 }
