@@ -45,7 +45,9 @@ export class CostMeter {
     }
   }
 
-  get costs(): Costs {
+  /** Is undefined if a counter has fallen, because a node has ended and taken its counts along. */
+  get costs(): Costs | undefined {
+    if ([...this.#totals.values()].some((total) => total < 0)) return undefined
     const operations = this.#operations
     const storedBytes = this.#total('values') * this.#cluster.nodes.length
     const threads = [...this.#totals].filter(([name]) => name.startsWith('thread '))

@@ -22,6 +22,8 @@ export class NodeProcess {
   readonly #crash = Promise.withResolvers<Error>()
   #child: LocalProcess | undefined
   #mayExit = false
+  /** The CPU time of the processes that `kill` has ended. */
+  #killedCpuSeconds = 0
 
   constructor(cluster: LocalCluster, node: LocalNode, command: readonly string[]) {
     this.name = node.name
@@ -60,6 +62,7 @@ export class NodeProcess {
 
   async kill(): Promise<void> {
     const child = this.#child
+    this.#killedCpuSeconds = this.cpuSeconds()
     this.#child = undefined
     await child?.stop('SIGKILL')
   }
@@ -72,7 +75,7 @@ export class NodeProcess {
         .split(' ')
         .slice(11, 15),
     )
-    return sum(times) / TICKS_PER_SECOND
+    return this.#killedCpuSeconds + sum(times) / TICKS_PER_SECOND
   }
 
   /** The CPU time of each thread, by its ID. */
