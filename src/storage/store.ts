@@ -120,6 +120,12 @@ export interface StoreCaches {
 /** The default page size of scans. */
 export const DEFAULT_PAGE_LIMIT: PageLimit = { rows: 1000, bytes: 512 * 1024 }
 
+/**
+ * The page of a long scan that runs beside clients' calls. Each step of such a call may have to
+ * wait for one page, and a page of the default size can keep its thread busy for 20 ms.
+ */
+export const BACKGROUND_PAGE_LIMIT: PageLimit = { ...DEFAULT_PAGE_LIMIT, rows: 200 }
+
 /** The part of a forward range that follows a page of its rows. */
 export function rangeAfter(range: KeyRange, rows: readonly Row[]): KeyRange {
   const last = rows.at(-1)

@@ -51,8 +51,8 @@ export function afterDebtPause(
 }
 
 export interface RangeVisitor {
-  /** See `PageLimit`. */
-  readonly omitsValues?: boolean
+  /** Default: `DEFAULT_PAGE_LIMIT`. */
+  readonly limit?: PageLimit
   /** Checked before each page is delivered. A cancelled scan never calls `onEnd`. */
   isCancelled?(): boolean
   onRows(rows: readonly Row[], rangeIndex: number): void
@@ -70,8 +70,7 @@ export function scanRanges(
       visitor.onEnd()
       return
     }
-    const limit = { ...DEFAULT_PAGE_LIMIT, omitsValues: visitor.omitsValues }
-    disk.scan(range, limit, ({ rows, more }) => {
+    disk.scan(range, visitor.limit ?? DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
       if (visitor.isCancelled?.()) return
       visitor.onRows(rows, index)
       if (more) scan(index, rangeAfter(range, rows))

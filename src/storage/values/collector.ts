@@ -24,6 +24,7 @@ import { openRecord } from '../record.ts'
 import type { SegmentFiles } from '../segments/files.ts'
 import { Steps } from '../steps.ts'
 import {
+  BACKGROUND_PAGE_LIMIT,
   type Callback,
   countWithin,
   DEFAULT_PAGE_LIMIT,
@@ -214,7 +215,7 @@ export class Collector {
   *#readPointers(range: KeyRange): Procedure<{ rows: PointerRow[]; rest: KeyRange | undefined }> {
     this.#stopIfClosed()
     const { store } = this.#options
-    const page = yield* perform<Page>((done) => store.scan(range, DEFAULT_PAGE_LIMIT, done))
+    const page = yield* perform<Page>((done) => store.scan(range, BACKGROUND_PAGE_LIMIT, done))
     const rows: PointerRow[] = []
     for (const [key, stored] of page.rows) {
       const pointer = decodePointer(key, stored)

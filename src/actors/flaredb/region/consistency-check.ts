@@ -10,7 +10,7 @@ import { Digest, type DigestSum } from '../../../core/flaredb/region/digest.ts'
 import type { RegionError, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { CorruptRecord } from '../../../storage/record.ts'
-import type { KeyRange, Row } from '../../../storage/store.ts'
+import { BACKGROUND_PAGE_LIMIT, type KeyRange, type Row } from '../../../storage/store.ts'
 import { scanRanges } from '../../raft-peer/io.ts'
 import { readLockRow, readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
@@ -115,6 +115,7 @@ export class ConsistencyCheck {
     check.started = true
     const { hasher } = check
     scanRanges(this.#replica.context, hasher.ranges, {
+      limit: BACKGROUND_PAGE_LIMIT,
       isCancelled: () => check !== this.#check || check.result !== undefined,
       onRows: (rows, rangeIndex) => {
         check.rowsRead += rows.length

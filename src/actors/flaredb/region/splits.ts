@@ -13,7 +13,7 @@ import {
   validateSplit,
 } from '../../../core/flaredb/region/split.ts'
 import type { OperatorStep, Size, SplitIds } from '../../../core/flaredb/region/types.ts'
-import { rowBytes } from '../../../storage/store.ts'
+import { BACKGROUND_PAGE_LIMIT, rowBytes } from '../../../storage/store.ts'
 import { scanRanges } from '../../raft-peer/io.ts'
 import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
 import { versionOf } from '../rows/keyspace.ts'
@@ -185,7 +185,7 @@ export class Splits {
     const sample = new SplitSampler()
     const divisible = new SplitSampler()
     scanRanges(context, [range], {
-      omitsValues: true,
+      limit: { ...BACKGROUND_PAGE_LIMIT, omitsValues: true },
       isCancelled: () => attempt !== this.#attempt,
       onRows: (rows) => {
         this.#useSlot()
