@@ -80,8 +80,8 @@ export const CHAINFIRE = [
     'a read waits until its index is applied locally',
     edit(
       'actors/raft-peer/peer.ts',
-      'this.#reads.onApplied(this.raft.core.applied)',
-      'this.#reads.onApplied(Number.MAX_SAFE_INTEGER)',
+      'this.#reads.onApplied(this.raft.core.applied,',
+      'this.#reads.onApplied(Number.MAX_SAFE_INTEGER,',
     ),
   ),
   mutant(

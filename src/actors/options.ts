@@ -92,6 +92,8 @@ export interface GroupLimits {
   readonly corruptCheckMs: number
   /** Client requests are rejected while more committed entries than this are not applied. */
   readonly maxApplyLag: number
+  /** The waiting reads that begin at one time. The others follow in later inputs. */
+  readonly maxReadyReads: number
   /** Bound the entries that one input applies, or sends to a follower. See `RaftConfig`. */
   readonly maxApplyBytes: number
   readonly maxAppendBytes: number
@@ -143,6 +145,7 @@ export const GROUP_LIMITS: GroupLimits = {
   quotaBytes: 8 * 1024 ** 3,
   corruptCheckMs: 3_600_000,
   maxApplyLag: 5000,
+  maxReadyReads: 256,
   maxApplyBytes: RAFT_DEFAULTS.maxApplyBytes,
   maxAppendBytes: RAFT_DEFAULTS.maxAppendBytes,
   maxInflightBytes: RAFT_DEFAULTS.maxInflightBytes,

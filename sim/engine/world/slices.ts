@@ -23,6 +23,7 @@ export const REGION_SLICES = {
   trimLog: { minBytes: SLICE.bytes, intervalMs: 2000 },
 } as const
 export const RAFT_SLICES = {
+  maxReadyReads: SLICE.rows,
   maxApplyBytes: SLICE.bytes / 4,
   maxAppendBytes: SLICE.bytes / 2,
   maxInflightBytes: SLICE.bytes,

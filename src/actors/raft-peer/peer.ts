@@ -62,6 +62,8 @@ export interface RaftLimits extends DiskLimits, CompactionLimits {
   readonly tailBytes: number
   readonly maxUncommittedBytes: number
   readonly snapshotChunkBytes: number
+  /** The waiting reads that begin at one time. The others follow in later inputs. */
+  readonly maxReadyReads: number
   /** See `RaftConfig`. */
   readonly maxApplyBytes: number
   readonly maxAppendBytes: number
@@ -507,7 +509,9 @@ export class RaftPeer<Header> {
   }
 
   #releaseReads(): void {
-    if (this.intact) this.#reads.onApplied(this.raft.core.applied)
+    if (!this.intact) return
+    const { maxReadyReads } = this.#options.limits
+    if (this.#reads.onApplied(this.raft.core.applied, maxReadyReads)) this.scheduleProcess()
   }
 
   // Ticks and failure detection

@@ -83,14 +83,19 @@ export class ReadIndexQueue {
     }
   }
 
-  onApplied(applied: number): void {
-    if (!this.#unapplied.some(({ index }) => index <= applied)) return
-    const ready = this.#unapplied.filter(({ index }) => index <= applied)
+  /**
+   * Begins up to `maxReads` of the reads that are ready, and returns whether more are. Thousands
+   * can have queued up behind a slow disk, and answering them all at once would block the thread.
+   */
+  onApplied(applied: number, maxReads: number): boolean {
+    if (!this.#unapplied.some(({ index }) => index <= applied)) return false
+    const ready = this.#unapplied.flatMap(({ index, reads }) => (index <= applied ? reads : []))
+    const later = ready.splice(maxReads)
     this.#unapplied = this.#unapplied.filter(({ index }) => index > applied)
-    for (const { reads } of ready) {
-      this.#size -= reads.length
-      for (const read of reads) read.onReady()
-    }
+    if (later.length > 0) this.#unapplied.unshift({ index: applied, reads: later })
+    this.#size -= ready.length
+    for (const read of ready) read.onReady()
+    return later.length > 0
   }
 
   expire(nowMs: number): void {

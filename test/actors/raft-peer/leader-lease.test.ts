@@ -99,6 +99,17 @@ test('a read round is acknowledged only in a durable term', () => {
   assert.deepEqual(withoutEarlyRound(heartbeat(7), 2), heartbeat(7))
 })
 
+test('a backlog of reads begins in slices, in the order of arrival', () => {
+  const reads = new ReadIndexQueue()
+  const begun: number[] = []
+  for (const [id, index] of [1, 1, 3, 2, 2].entries()) {
+    const onReady = () => void begun.push(id)
+    reads.addAt(index, { deadlineMs: 0, canRetry: () => false, onReady, onFailure: assert.fail })
+  }
+  assert.deepEqual([reads.onApplied(2, 3), begun], [true, [0, 1, 3]])
+  assert.deepEqual([reads.onApplied(2, 3), begun, reads.size], [false, [0, 1, 3, 4], 1])
+})
+
 test('the reads of one turn queue one renewal', () => {
   const reads = new ReadIndexQueue()
   for (let i = 0; i < 3; i++) reads.requestRound()

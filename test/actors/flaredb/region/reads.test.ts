@@ -86,7 +86,7 @@ class ReadHarness {
   get(keys: readonly string[], meanwhile?: () => void): string[] {
     this.ask(get(undefined, ...keys))
     this.#queue.onConfirmed(this.#queue.startBatch() ?? 0, 0)
-    this.#queue.onApplied(0)
+    this.#queue.onApplied(0, Infinity)
     meanwhile?.()
     while (this.#scans.length > 0) this.#runReads()
     return this.takeResult()
