@@ -107,7 +107,7 @@ class ReadHarness {
   }
 
   #runReads(): void {
-    this.#queue.onApplied(this.fixture.replica.appliedIndex)
+    this.#queue.onApplied(this.fixture.replica.appliedIndex, Infinity)
     for (const deliverPage of this.#scans.splice(0)) {
       this.pages += 1
       deliverPage()
