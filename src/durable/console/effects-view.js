@@ -51,19 +51,21 @@ export function EffectsView({ kinds }) {
     [
       ...new Set([...known, ...pauses.flatMap((each) => (each.scope === scope ? each.name : []))]),
     ].sort()
-  const effects = namesOf(
+  const effectNames = namesOf(
     'effect',
     kinds.flatMap((each) => each.effects),
-  ).map((name) => [
+  )
+  const effects = effectNames.map((name) => [
     [name, ' ', isPaused(pauses, name, undefined) && badge('paused')],
     kinds.flatMap(({ kind, effects }) => (effects.includes(name) ? kind : [])).join(', '),
     formatNumber(counts?.kinds.reduce((sum, { backlog }) => sum + (backlog[name] ?? 0), 0) ?? 0),
     toggle('effect', name),
   ])
-  const rows = namesOf(
+  const queueNames = namesOf(
     'queue',
     queues.map(({ queue }) => queue),
-  ).map((name) => {
+  )
+  const rows = queueNames.map((name) => {
     const {
       workers = 0,
       backlog = 0,
@@ -83,8 +85,8 @@ export function EffectsView({ kinds }) {
     <p class="muted">While an effect is paused, no new attempt of it starts, and the runs that need it wait. Attempts that are already running finish.</p>
     <p class="actions">${toggle('all', '')}</p>
     ${problem(error)}
-    <${Section} id="effects" title="Effects">${table(['Effect', 'Used by', 'Backlog', ''], effects, { textColumns: 2 }) ?? NONE}<//>
-    <${Section} id="queues" title="Task queues">${table(['Queue', 'Effects without a worker', 'Workers', 'Backlog', 'Oldest wait', ''], rows, { textColumns: 2 }) ?? NONE}<//>
+    <${Section} id="effects" title="Effects">${table(['Effect', 'Used by', 'Backlog', ''], effects, { textColumns: 2, rowKeys: effectNames }) ?? NONE}<//>
+    <${Section} id="queues" title="Task queues">${table(['Queue', 'Effects without a worker', 'Workers', 'Backlog', 'Oldest wait', ''], rows, { textColumns: 2, rowKeys: queueNames }) ?? NONE}<//>
     <${Workers} queues=${queues} />
   </main>`
 }

@@ -55,6 +55,7 @@ async function readJobs() {
 export function JobsView({ view }) {
   const { value: jobs, error } = useRead(readJobs, [])
   const [act, failure] = useAction()
+  const rowKeys = (jobs ?? []).map(({ id }) => id)
   const rows = jobs?.map((job) => {
     const { id, phase, author, startedMs, endedMs, found, applied, skipped, failed } = job
     return [
@@ -72,7 +73,7 @@ export function JobsView({ view }) {
     <h1 id="title">Jobs</h1>
     <p class="muted">A job applies one action, such as a retry, to many runs. You start it from the list of ${linkTo('runs', { view: 'runs' })}. The job continues in the cluster if you close this page.</p>
     ${problem(failure ?? error)}
-    <div id="jobs">${table(['Job', 'Phase', 'Started', '', 'Found', 'Applied', 'Skipped', 'Failed'], rows ?? [], { textColumns: 4 })}</div>
+    <div id="jobs">${table(['Job', 'Phase', 'Started', '', 'Found', 'Applied', 'Skipped', 'Failed'], rows ?? [], { textColumns: 4, rowKeys })}</div>
     ${view.job && html`<${Failures} id=${view.job} after=${view.after} />`}
   </main>`
 }

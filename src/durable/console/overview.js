@@ -9,7 +9,7 @@ import { formatNumber, formatSpan } from '../../api/admin/console/display.js'
 import { problem, Section, table } from '../../api/admin/console/parts.js'
 import { useRead } from '../../api/admin/console/read.js'
 import { codeOf, getPage } from '../../api/admin/console/request.js'
-import { linkTo } from '../../api/admin/console/view.js'
+import { hashWith, linkTo } from '../../api/admin/console/view.js'
 import { get } from './actor-api.js'
 import { errorTable, readErrors } from './run-errors.js'
 import { FILTER, STATUSES } from './selection.js'
@@ -57,16 +57,12 @@ export function Overview({ kinds }) {
     ...all.flatMap(itemsOfKind),
     ...(queues.value?.queues ?? []).flatMap(itemsOfQueue),
   ]
-  const rows = all.flatMap(({ kind, statuses }) =>
-    Object.keys(statuses).length > 0
-      ? [
-          [
-            linkTo(kind, { view: 'runs', kind }),
-            ...STATUSES.map((each) => countLink(kind, each, statuses[each])),
-          ],
-        ]
-      : [],
-  )
+  const workflows = all.filter(({ statuses }) => Object.keys(statuses).length > 0)
+  const rowKeys = workflows.map(({ kind }) => kind)
+  const rows = workflows.map(({ kind, statuses }) => [
+    linkTo(kind, { view: 'runs', kind }),
+    ...STATUSES.map((each) => countLink(kind, each, statuses[each])),
+  ])
   const failures = [counts.error, queues.error, health.error, errors.error]
   const title = counts.value
     ? items.length > 0
@@ -80,15 +76,17 @@ export function Overview({ kinds }) {
     ${failures.some((each) => codeOf(each) === 'denied') && html`<p class="muted">This overview is incomplete, because you lack the permission to read some of its data, such as nodes or task queues.</p>`}
     <ul id="attention">${items}</ul>
     ${errors.value?.length ? html`<${Section} id="errors" title="Parked and failed runs, by error">${errorTable(errors.value, {})}<//>` : undefined}
-    ${rows.length > 0 && html`<${Section} id="workflows" title="Runs" note=${counts.value?.isExact ? '' : 'still being counted'}>${table(['Workflow', ...STATUSES], rows, { textColumns: 1, hasRowHeadings: true })}<//>`}
+    ${rows.length > 0 && html`<${Section} id="workflows" title="Runs" note=${counts.value?.isExact ? '' : 'still being counted'}>${table(['Workflow', ...STATUSES], rows, { textColumns: 1, hasRowHeadings: true, rowKeys })}<//>`}
   </main>`
 }
 
 /**
+ * Returns an item of the list. Its key keeps the keyboard's focus on it when others appear above.
  * @param {string} severity @param {string} text @param
  * {import('../../api/admin/console/view.js').View} view
  */
-const item = (severity, text, view) => html`<li class=${severity}>${linkTo(text, view)}</li>`
+const item = (severity, text, view) =>
+  html`<li key=${hashWith(view, {})} class=${severity}>${linkTo(text, view)}</li>`
 
 /** @param {number} count @param {string} noun */
 const plural = (count, noun) => `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`

@@ -37,5 +37,6 @@ export function errorTable(groups, filters) {
     const view = { ...filters, view: 'runs', kind, cursor: '', [`${FILTER}error`]: error }
     return [linkTo(rest.join(': '), view), kind, badge(status), formatNumber(count)]
   })
-  return table(['Error', 'Workflow', 'Status', 'Runs'], rows, { textColumns: 3 })
+  const rowKeys = groups.map(({ kind, error }) => `${kind}/${error}`)
+  return table(['Error', 'Workflow', 'Status', 'Runs'], rows, { textColumns: 3, rowKeys })
 }

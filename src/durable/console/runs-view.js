@@ -151,5 +151,6 @@ function runTable(runs, workflows, chosen, choose) {
   })
   return table(['', 'Run', 'Status', 'Step or error', ...own, 'Started', 'Duration'], rows, {
     textColumns: 4 + own.length,
+    rowKeys: runs.map(({ kind, key }) => `${kind.kind}/${key}`),
   })
 }

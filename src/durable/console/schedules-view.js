@@ -51,11 +51,13 @@ export function SchedulesView({ kinds }) {
       [button(isPaused ? 'Resume' : 'Pause'), button('Trigger')],
     ]
   }
-  const rows = value.flatMap(({ all }) => all).map(rowOf)
+  const schedules = value.flatMap(({ all }) => all)
+  const rows = schedules.map(rowOf)
+  const rowKeys = schedules.map(({ kind, key }) => `${kind}/${key}`)
   return html`<main>
     <h1 id="title">Schedules</h1>
     ${problem(failure ?? error)}
-    <div id="schedules">${table(['Schedule', 'Repeats', 'Next', 'Last run', 'Skipped', 'Missed', ''], rows, { textColumns: 4 }) ?? html`<p class="muted">No schedule is set.</p>`}</div>
+    <div id="schedules">${table(['Schedule', 'Repeats', 'Next', 'Last run', 'Skipped', 'Missed', ''], rows, { textColumns: 4, rowKeys }) ?? html`<p class="muted">No schedule is set.</p>`}</div>
     <p class="actions">${value.map(({ kind, more }) => more && linkTo(`All keys of ${kind}`, { kind }))}</p>
   </main>`
 }

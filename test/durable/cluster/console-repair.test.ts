@@ -57,6 +57,24 @@ async function checkForgetsUnlistedJobs(page: Page): Promise<void> {
   await Promise.all([page.waitForRequest(/actors\/plasma-bulk\/.*\/status/), page.unroute(list)])
 }
 
+/**
+ * Focuses a link of the overview, and checks that the link keeps the focus when a warning appears
+ * above it. Otherwise the Enter key would open the warning.
+ */
+async function checkKeepsFocus(page: Page, name: string): Promise<void> {
+  await page.getByRole('link', { name, exact: true }).focus()
+  await page.route(/\/cluster$/, async (route) => {
+    const report = await (await route.fetch()).json()
+    const warning = { severity: 'warning', subject: 'n1', text: 'a late warning', fix: '' }
+    // With two warnings the list grows, even if the warning of the paused effect ends just now.
+    report.tolerance.findings.push(warning, warning)
+    await route.fulfill({ json: report })
+  })
+  await shows(page, '#attention', 'a late warning')
+  assert.equal(await page.locator(':focus').textContent(), name)
+  await page.unrouteAll({ behavior: 'wait' })
+}
+
 test('every order is finished from the console', { skip: unlessInstalled(CHROMIUM) }, async (t) => {
   const cluster = await TestCluster.start({ sets: ['shards=0', 'userThreads=1'] })
   const client = connect({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS })
@@ -141,7 +159,8 @@ test('every order is finished from the console', { skip: unlessInstalled(CHROMIU
   // The parked ones go on with their next attempts.
   await shop.settles({ completed: ORDERS + 1 })
   await press(page, 'Overview', 'link')
-  await press(page, `${ORDERS / 100} dead letters in ledger`, 'link')
+  await checkKeepsFocus(page, `${ORDERS / 100} dead letters in ledger`)
+  await page.keyboard.press('Enter')
   await page.locator('#keys a').first().click()
   await shows(page, '#dead-letters', 'the book is closed')
   await look(page, 'dead-letters')

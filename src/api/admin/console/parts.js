@@ -18,9 +18,14 @@ export const Section = ({ id, title, note, links, children }) => html`
 
 /**
  * Nothing if there are no rows. The columns after `textColumns` are numeric.
+ *
+ * A table with links or buttons needs `rowKeys`, which identify its rows. Without them, a new row
+ * at the top would leave the keyboard's focus on the button of a different row.
  * @param {readonly string[]} headings @param {readonly (readonly unknown[])[]} rows
+ * @param {{ textColumns?: number, hasRowHeadings?: boolean, rowKeys?: readonly string[] }} options
  */
-export function table(headings, rows, { textColumns = Infinity, hasRowHeadings = false } = {}) {
+export function table(headings, rows, options = {}) {
+  const { textColumns = Infinity, hasRowHeadings = false, rowKeys = [] } = options
   if (rows.length === 0) return undefined
   const style = (/** @type {number} */ column) => (column < textColumns ? '' : 'numeric')
   const head = headings.map((text, i) => html`<th scope="col" class=${style(i)}>${text}</th>`)
@@ -31,7 +36,7 @@ export function table(headings, rows, { textColumns = Infinity, hasRowHeadings =
       : html`<td class=${style(column)} data-label=${headings[column]}>${content}</td>`
   return html`<div class="scrollable"><table>
     <thead><tr>${head}</tr></thead>
-    <tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody>
+    <tbody>${rows.map((row, i) => html`<tr key=${rowKeys[i]}>${row.map(cell)}</tr>`)}</tbody>
   </table></div>`
 }
 
