@@ -1,6 +1,7 @@
 /** Starts and stops a node: data directory, ports, links, shards and servers. */
 
 import { once } from 'node:events'
+import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import { handOverLeadership } from '../actors/failure-detector/hand-over.ts'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
@@ -127,6 +128,8 @@ async function startParts(
   const telemetry = openTelemetry(file.log.level, file.node, 0, isEmbedded)
   const { log } = telemetry
   const services = await loadThreadServices(options.services, layout)
+  // Node.js saves compiled code only at a normal exit, but a restart matters most after a crash.
+  if (!isEmbedded) flushCompileCache()
   const prepared: PreparedService[] = []
   for (const service of services.node)
     prepared.push((await service.prepare?.({ ...options, ...telemetry, config: file })) ?? {})
