@@ -1,7 +1,7 @@
 /** The local nodes of Plasma or of a peer, and the clients that are connected to them. */
 
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
@@ -20,7 +20,8 @@ import { deployRestate } from './peers/restate.ts'
 import { deployWorkerd } from './peers/workerd.ts'
 import { setsOf } from './systems.ts'
 
-const PLASMA = join(PACKAGE_ROOT, 'bin/plasma.js')
+const LAUNCHER = 'bin/plasma.js'
+const PLASMA = join(PACKAGE_ROOT, LAUNCHER)
 const MAX_OUTPUT_BYTES = 64 * 2 ** 20
 const POLL_MS = 20
 const READY_TIMEOUT_SECONDS = 60
@@ -32,6 +33,8 @@ export interface ClusterOptions {
   readonly etcd: string
   /** Config overrides for Plasma, as `key=value`. */
   readonly sets: readonly string[]
+  /** The directory of the clone whose nodes the system `baseline` runs. */
+  readonly baseline: string | undefined
 }
 
 /** What a row may change about its clusters. Rows that share them must agree. */
@@ -64,6 +67,8 @@ export class Cluster {
   issuer: Issuer | undefined
   /** The config overrides of Plasma's nodes. */
   #sets: readonly string[] = []
+  /** The clone whose program Plasma's nodes run. */
+  #root = PACKAGE_ROOT
   readonly #local: LocalCluster
   /** Resolves if a node exits that has joined after `failOnCrash` was called. */
   readonly #joinedCrash = Promise.withResolvers<Error>()
@@ -100,6 +105,7 @@ export class Cluster {
     const deployment = await deploy(system, local, { ...options, sets }, row)
     const cluster = new Cluster(system, local, deployment, row.usesIam ?? false)
     cluster.issuer = issuer
+    cluster.#root = rootOf(system, options)
     cluster.#sets = [...sets, ...(row.sets ?? [])]
     return cluster
   }
@@ -130,7 +136,7 @@ export class Cluster {
     const node = await this.#local.addNode()
     const { ticket } = JSON.parse(await this.plasma(...ticketArgs(node.name), '--json'))
     await runPlasma(joinArguments(node, ticket, this.directory))
-    const child = plasmaNode(this.#local, node, this.#sets)
+    const child = plasmaNode(this.#local, node, this.#sets, this.#root)
     this.joined.push(child)
     this.processes.push(child)
     child.start()
@@ -278,10 +284,13 @@ async function deploy(
   if (system === 'workerd') return deployWorkerd(local)
   if (system === 'dbos') return deployDbos(local)
   const isEtcd = system === 'etcd'
+  const root = rootOf(system, options)
+  // A node must load actors that use the library of its own clone.
+  const actorFiles = actors.map((file) => join(root, relative(PACKAGE_ROOT, file)))
   const sets = [
     ...setsOf(system),
     `access=${usesIam ? 'iam' : 'open'}`,
-    `actors=${JSON.stringify(actors)}`,
+    `actors=${JSON.stringify(actorFiles)}`,
     ...options.sets,
     ...rowSets,
   ]
@@ -291,14 +300,27 @@ async function deploy(
       return new NodeProcess(local, node, command)
     }
     local.writeConfig(node, '')
-    return plasmaNode(local, node, sets)
+    return plasmaNode(local, node, sets, root)
   })
   return { nodes }
 }
 
-/** Returns a node that has yet to be started. `sets` are config overrides. */
-export const plasmaNode = (local: LocalCluster, node: LocalNode, sets: readonly string[]) =>
-  new NodeProcess(local, node, [process.execPath, PLASMA, ...nodeArguments(node.file, sets)])
+const rootOf = (system: string, { baseline = PACKAGE_ROOT }: ClusterOptions): string =>
+  system === 'baseline' ? baseline : PACKAGE_ROOT
+
+/**
+ * Returns a node that has yet to be started. `sets` are config overrides, and `root` is the clone
+ * whose program it runs.
+ */
+export function plasmaNode(
+  local: LocalCluster,
+  node: LocalNode,
+  sets: readonly string[],
+  root = PACKAGE_ROOT,
+): NodeProcess {
+  const args = [join(root, LAUNCHER), ...nodeArguments(node.file, sets)]
+  return new NodeProcess(local, node, [process.execPath, ...args])
+}
 
 /** Runs a command of `plasma`, and returns its output. Throws if it fails. */
 export async function runPlasma(args: readonly string[], endpoints: readonly string[] = []) {

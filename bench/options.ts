@@ -1,5 +1,7 @@
 /** The command line of `plasma bench`, and the rows that it selects from. */
 
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import type { ClusterOptions } from './cluster.ts'
 import { isPeer, PEERS } from './peers/peer.ts'
@@ -88,6 +90,7 @@ from npm into ~/.cache/plasma-bench if a row needs them. A terminal gets tables,
   --systems LIST   peers, and for Plasma: default, tcp (with links.tcp) or shards=N
                    (default: ${DEFAULT_SYSTEMS})
   --scale FACTOR   multiplies the size of all data and the length of all rounds (default: 1)
+  --baseline DIR   also runs the nodes of another clone, such as that of a release, as the system "baseline"
   --etcd FILE      the etcd executable (default: etcd on PATH)
   --set KEY=VALUE  overrides a config key of Plasma; may be repeated
   --out DIR        also writes results.json, results.md and the charts to this directory
@@ -107,6 +110,7 @@ export function parseOptions(args: readonly string[]): Options | undefined {
       scale: { type: 'string', default: '1' },
       etcd: { type: 'string', default: 'etcd' },
       set: { type: 'string', multiple: true, default: [] },
+      baseline: { type: 'string' },
       out: { type: 'string' },
     },
   })
@@ -115,7 +119,14 @@ export function parseOptions(args: readonly string[]): Options | undefined {
   if (!(scale > 0 && Number.isFinite(scale))) {
     throw new Error(`--scale must be a positive number, not "${values.scale}"`)
   }
-  const given = [...new Set(values.systems.split(','))]
+  const baseline = values.baseline && resolve(values.baseline)
+  if (baseline && !existsSync(join(baseline, 'node_modules')))
+    throw new Error(
+      `--baseline must be a clone of Plasma in which "npm ci" has run, not ${baseline}`,
+    )
+  const given = [...new Set([...values.systems.split(','), ...(baseline ? ['baseline'] : [])])]
+  if (given.includes('baseline') && !baseline)
+    throw new Error('the system "baseline" needs the directory of its clone; add --baseline DIR')
   const unknown = given.find((system) => !isPeer(system) && !isPlasma(system))
   if (unknown !== undefined) throw new Error(`unknown system "${unknown}"`)
   const words = [...positionals, ...(values.rows?.split(',') ?? [])]
@@ -124,7 +135,7 @@ export function parseOptions(args: readonly string[]): Options | undefined {
   const systems = given.filter((system) => selected.some((row) => runsOn(row, system)))
   if (systems.length === 0)
     throw new Error(`these rows have no counterpart in ${given.join(' or ')}`)
-  return { rows, systems, scale, etcd: values.etcd, sets: values.set, out: values.out }
+  return { rows, systems, scale, etcd: values.etcd, sets: values.set, baseline, out: values.out }
 }
 
 function matchingRows(word: string): string[] {
