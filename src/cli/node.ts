@@ -2,7 +2,6 @@
  * `plasma node`: runs a node in this process until a signal, the parent's exit or a fatal error.
  */
 
-import { flushCompileCache } from 'node:module'
 import { loadParsedConfig } from '../node/config/load.ts'
 import { isUnusedDirectory } from '../node/disk/data-directory.ts'
 import { loadConfigFormat, type ServiceList, servicesOf } from '../node/service.ts'
@@ -41,8 +40,6 @@ export async function runNodeCommand(
   const { data: path, cluster, node: name } = parsed.config
   // The parent was killed, so nothing waits for a graceful shutdown.
   onParentExit(() => process.exit(0))
-  // Node writes the cache only on a clean exit, so a restart after a crash would compile again.
-  flushCompileCache()
   const node = await startNode(parsed.config, {
     ...options,
     services: servicesOf(services, parsed.config),
