@@ -3,8 +3,10 @@
  * client.
  */
 
+import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type ActorConnection, connect } from '../../src/durable/client/browser/index.ts'
+import { openFileLimit } from '../../src/node/os/file-limit.ts'
 import type { room } from '../actors.ts'
 import type { Cluster } from '../cluster.ts'
 import { ACTOR_FILES, READY_SECONDS } from './actor-calls.ts'
@@ -32,8 +34,16 @@ function clientOf(cluster: Cluster, user: number) {
 const waitForRooms = (cluster: Cluster): Promise<number> =>
   clientOf(cluster, 0).actor<typeof room>('room', 'first').count()
 
+/** A client tries to connect until it succeeds, so without this check the row would never end. */
+function checkFileLimit(users: number): void {
+  const needed = readdirSync('/proc/self/fd').length + users
+  if (needed > openFileLimit())
+    throw new Error(`the clients need ${needed} open files; raise the limit with ulimit -n`)
+}
+
 /** Spreads the users over the nodes and the rooms. */
 async function join(cluster: Cluster, users: number, rooms: number): Promise<Connection[]> {
+  checkFileLimit(users)
   const connections: Connection[] = []
   let next = 0
   const { error } = await closedLoop(100, { operations: users }, async () => {
