@@ -258,6 +258,7 @@ const LAYERS = {
     'src/local',
     'src/node/config',
     'src/node/os/directories.ts',
+    'src/node/os/file-limit.ts',
     GENERATED,
   ],
 }
