@@ -1,6 +1,6 @@
 /**
  * The simulator's witness (see `checkers/ledger.ts`): every version that has been durable on any
- * disk.
+ * disk, or was on its way there at a crash.
  */
 
 import type { FlareInvariants } from '../engine/checkers/regions/invariants.ts'

@@ -36,7 +36,9 @@ class Lane {
   queuedBytes = 0
   /** The group of the current input, while it is queued. */
   open: WriteGroup | undefined
-  inFlight: { readonly first: number; readonly sinceMs: number } | undefined
+  inFlight:
+    | { readonly first: number; readonly sinceMs: number; readonly ops: readonly StoreOp[] }
+    | undefined
 
   /** The sequence number of the oldest write, or infinity. */
   get first(): number {
@@ -144,6 +146,14 @@ export class DiskQueue {
   /** All synced writes up to this sequence number are durable. */
   get durableSynced(): number {
     return this.#durableSynced
+  }
+
+  /** All writes of rows that are not durable yet, including those that a later one replaces. */
+  get unwritten(): StoreOp[] {
+    return [this.#synced, this.#lazy].flatMap(({ inFlight, queue }) => [
+      ...(inFlight?.ops ?? []),
+      ...[...queue].flatMap(({ writes }) => writes.flatMap(({ ops }) => ops)),
+    ])
   }
 
   get queuedBytes(): number {
@@ -258,7 +268,7 @@ export class DiskQueue {
     const bytes = groups.reduce((sum, group) => sum + group.bytes, 0)
     const first = groups.reduce((min, group) => Math.min(min, group.first), this.#sequence)
     const startUs = options.stopwatchUs()
-    lane.inFlight = { first, sinceMs: options.nowMs() }
+    lane.inFlight = { first, sinceMs: options.nowMs(), ops }
     const onCommitted = (error: Error | undefined): void => {
       if (error !== undefined) {
         options.onError(`batch ${batch} of shard ${options.shard}: ${explainStoreError(error)}`)

@@ -8,6 +8,7 @@
 
 import type { NodeName } from '../base/ids.ts'
 import { explainStoreError } from '../storage/record.ts'
+import type { StoreOp } from '../storage/store.ts'
 import type { ActorDefinition } from './actor.ts'
 import { type Cell, RunQueue } from './cell.ts'
 import { Codec } from './codec.ts'
@@ -210,6 +211,11 @@ export class Shard {
   inspectActor({ kind }: ActorKind, key: string): object | undefined {
     const actor = this.#supervisor.find(kind, key)?.actor
     return actor && (actor.inspect?.() ?? {})
+  }
+
+  /** Returns the writes of rows that are not durable yet, for the simulator's checkers. */
+  inspectUnwritten(): readonly StoreOp[] {
+    return this.#disk.unwritten
   }
 
   /** The number of inputs that an actor has handled. Its state cannot change without one. */

@@ -479,6 +479,7 @@ export class World {
             listener.onStart({ node, number, shard, ...program })
         },
         onShardEnd: (shard) => {
+          this.flare?.onCrash(name, shard, scheduler.nowUs)
           for (const listener of this.shardListeners) listener.onEnd(shard)
         },
         onTurn: (shard) =>

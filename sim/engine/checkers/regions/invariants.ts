@@ -61,6 +61,14 @@ export class FlareInvariants {
     if (this.followsRegions) this.disks.onDurable(disk, ops, atUs)
   }
 
+  /**
+   * A region writes its committed versions lazily. If a crash loses them, it applies its log again,
+   * unless its namespace is dropped first. So this may be the last chance to see them.
+   */
+  onCrash(node: string, shard: Shard, atUs: number): void {
+    for (const op of shard.inspectUnwritten()) this.versions.onDurable(node, op, atUs)
+  }
+
   check(node: ObservedNode, shard: Shard, nowUs: number): void {
     if (this.followsRegions) this.running.check(node, shard, nowUs)
   }
