@@ -80,6 +80,7 @@ export class Simulation {
     }
     const onExit = (node: string, shard: number | undefined): void => {
       this.#service.onExit(node)
+      this.injector.onExit(node)
       suite().onExit(node, shard)
     }
     this.world = new World(actors, schedule, { onExit, mark, suite }, log, undefined, record)
