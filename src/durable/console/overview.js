@@ -81,12 +81,13 @@ export function Overview({ kinds }) {
 }
 
 /**
- * Returns an item of the list. Its key keeps the keyboard's focus on it when others appear above.
+ * Returns an item of the list. Its key keeps the keyboard's focus on it when others appear above,
+ * and when its numbers change.
  * @param {string} severity @param {string} text @param
  * {import('../../api/admin/console/view.js').View} view
  */
 const item = (severity, text, view) =>
-  html`<li key=${hashWith(view, {})} class=${severity}>${linkTo(text, view)}</li>`
+  html`<li key=${hashWith(view, {}) + text.replace(/[\d.,]+/g, '')} class=${severity}>${linkTo(text, view)}</li>`
 
 /** @param {number} count @param {string} noun */
 const plural = (count, noun) => `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`
