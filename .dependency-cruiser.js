@@ -19,6 +19,7 @@ const SERVICES = [
 const ENTRY_POINTS = [
   'main.ts',
   'services.ts',
+  'tools.ts',
   'src/client/index.ts',
   'src/client/connect.ts',
   'src/cli/index.ts',
@@ -91,7 +92,9 @@ const FOR_COMMANDS = [
   'src/core/health/findings.ts',
   'src/core/membership/tolerance.ts',
   'src/formats/backup',
+  'src/formats/bug-report.ts',
   'src/formats/display.ts',
+  'src/rpc/certificate-chain.ts',
   'src/client',
   'src/node',
 ]
@@ -107,10 +110,10 @@ const DURABLE_CLIENT = [
 
 /** What each directory may import, besides itself. The most specific entry applies. */
 const LAYERS = {
-  'main.ts': [
-    'services.ts',
+  'main.ts': ['services.ts', 'tools.ts', 'src/cli/program.ts'],
+  'tools.ts': [
     'src/package',
-    'src/cli/program.ts',
+    'src/node/service.ts',
     'src/cli/smoke/command.ts',
     'apps/*/command.ts',
     'apps/*/smoke.ts',
@@ -143,6 +146,7 @@ const LAYERS = {
     'src/actors/chainfire/system/names.ts',
     'src/node/error.ts',
     'src/node/os/cgroup.ts',
+    'src/rpc/certificate-chain.ts',
     ...DEFAULTS,
   ],
   'src/node': FOR_NODE,
@@ -449,7 +453,7 @@ const CHECKER_ACCESS = [
   'sim/engine/report.ts',
 ]
 
-const PRODUCT = ['main.ts', 'services.ts', 'src', 'sim', 'bench']
+const PRODUCT = ['main.ts', 'services.ts', 'tools.ts', 'src', 'sim', 'bench']
 
 /** Converts paths to the regular expression that dependency-cruiser expects. */
 function pattern(paths) {

@@ -29,6 +29,7 @@ const NAMES = [
   'flare',
   'iam',
 ] as const
+export const OLDEST_ZOD = '4.2.0'
 const EXPORTS = NAMES.map((name) => ({ name, ...manifest.exports[`./${name}`] }))
 /**
  * The packages that the SDK may import. Neither they nor their dependencies may have an install
@@ -141,7 +142,7 @@ const requireEither = (name: string, own: string): string =>
 const inTry = (code: string): string => `try {\n  ${code}\n} catch (error) {\n  throw error\n}\n`
 
 function sdkManifest(): object {
-  const { version, license, type, peerDependencies, dependencies } = manifest
+  const { version, license, type, dependencies } = manifest
   const exports = EXPORTS.map(({ name, default: own }) => [
     `./${name}`,
     {
@@ -168,7 +169,8 @@ function sdkManifest(): object {
     exports: { ...Object.fromEntries(exports), './package.json': './package.json' },
     imports: { ...Object.fromEntries(types), '#grpc': GRPC_FILE },
     dependencies: Object.fromEntries(DEPENDENCIES.map((name) => [name, dependencies[name]])),
-    peerDependencies,
+    // An application runs no node, so it may have its own version of zod.
+    peerDependencies: { zod: `^${OLDEST_ZOD}` },
   }
 }
 

@@ -5,48 +5,6 @@
 
 import { services } from './services.ts'
 import { runProgram } from './src/cli/program.ts'
-import { preferSources } from './src/package/own-files.ts'
+import { TOOLS } from './tools.ts'
 
-/** The applications import this package by its name, which must not lead to a stale build. */
-function fromSources<T>(load: () => Promise<T>): () => Promise<T> {
-  return () => {
-    preferSources()
-    return load()
-  }
-}
-
-const SMOKE_TESTS = {
-  vmc: () => import('./apps/vmc/smoke.ts'),
-  k8shost: () => import('./apps/k8shost/smoke.ts'),
-}
-
-await runProgram(services, [
-  {
-    name: 'vm',
-    description: 'Manage virtual machines, or run the agent of a host',
-    load: fromSources(() => import('./apps/vmc/command.ts')),
-  },
-  {
-    name: 'k8s',
-    description: 'Manage Kubernetes control planes, or host them',
-    load: fromSources(() => import('./apps/k8shost/command.ts')),
-  },
-  {
-    name: 'smoke',
-    description: 'Run smoke tests on a temporary or an existing cluster',
-    load: fromSources(async () => {
-      const { defineSmoke } = await import('./src/cli/smoke/command.ts')
-      return { defineCommand: (command) => defineSmoke(command, (app) => SMOKE_TESTS[app]()) }
-    }),
-  },
-  {
-    name: 'sim',
-    description: 'Run the deterministic simulator',
-    load: () => import('./sim/main.ts'),
-  },
-  {
-    name: 'bench',
-    description: 'Compare Plasma with etcd, Restate and workerd',
-    load: () => import('./bench/main.ts'),
-  },
-])
+await runProgram(services, TOOLS)

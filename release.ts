@@ -1,8 +1,8 @@
 /**
  * `npm run release [DIRECTORY]`: writes the checked tarballs of `plasma-cluster` and `plasma-sdk`,
- * an SBOM, and their checksums. It publishes nothing. The SBOM is that of `plasma-cluster`, which
- * includes everything that the SDK has. The same sources give the same tarballs, and with the same
- * `SOURCE_DATE_EPOCH`, the same SBOM.
+ * on Linux the archive with Node.js, an SBOM, and their checksums. It publishes nothing. The SBOM
+ * is that of `plasma-cluster`, which includes everything that the SDK has. The same sources give
+ * the same files, and with the same `SOURCE_DATE_EPOCH`, the same SBOM.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -10,19 +10,21 @@ import { hash } from 'node:crypto'
 import {
   chmodSync,
   cpSync,
+  globSync,
   mkdirSync,
   mkdtempDisposableSync,
   readFileSync,
   realpathSync,
+  statSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import nodePackage from './bin/node/package.json' with { type: 'json' }
 import { buildPackage } from './build.ts'
 import { buildSdk, SDK_NAME } from './build-sdk.ts'
 import manifest from './package.json' with { type: 'json' }
-import lock from './package-lock.json' with { type: 'json' }
+import { ARCHIVE, ARCHIVE_ROOT, writeArchive } from './release-archive.ts'
+import { copyServerPackages, pinnedManifest, SERVER_PACKAGES } from './release-tree.ts'
 
 /** The parts of an SPDX document that are changed here. */
 interface Sbom {
@@ -36,41 +38,46 @@ const directory = resolve(process.argv[2] ?? 'release')
 const release = `${manifest.name}-${manifest.version}`
 const tarball = `${release}.tgz`
 const sdkTarball = `${SDK_NAME}-${manifest.version}.tgz`
+const HAS_ARCHIVE = process.platform === 'linux'
 const sbom = `${release}.spdx.json`
 
 const check = (file: string, program: string, ...args: string[]) =>
   execFileSync(program, [...args, join(directory, file)], { cwd: ROOT, stdio: 'inherit' })
 const npm = (cwd: string, ...args: string[]) =>
-  JSON.parse(execFileSync('npm', [...args, '--json'], { cwd, encoding: 'utf8' }))
+  JSON.parse(
+    execFileSync('npm', [...args, '--json'], { cwd, encoding: 'utf8', maxBuffer: 2 ** 26 }),
+  )
 const checksumOf = (file: string): string => hash('sha256', readFileSync(join(directory, file)))
 
 export async function writeTarballs(): Promise<void> {
   mkdirSync(directory, { recursive: true })
   await buildPackage()
-  pack(ROOT)
-  using sdk = mkdtempDisposableSync(join(realpathSync(tmpdir()), 'plasma-sdk-'))
-  await buildSdk(sdk.path)
-  pack(sdk.path)
+  using temporary = mkdtempDisposableSync(join(realpathSync(tmpdir()), 'plasma-release-'))
+  const [server, sdk] = [join(temporary.path, ARCHIVE_ROOT), join(temporary.path, SDK_NAME)]
+  const paths: { path: string }[] = npm(ROOT, 'pack', '--ignore-scripts', '--dry-run')[0].files
+  for (const { path } of paths) cpSync(join(ROOT, path), join(server, path))
+  writeFileSync(join(server, 'package.json'), `${JSON.stringify(pinnedManifest(), null, 2)}\n`)
+  copyServerPackages(server)
+  pack(server)
+  if (HAS_ARCHIVE) writeArchive(server, directory)
+  mkdirSync(sdk)
+  await buildSdk(sdk)
+  pack(sdk)
 }
 
 export function writeSbomAndChecksums(): void {
   writeFileSync(join(directory, sbom), `${JSON.stringify(describe(), null, 2)}\n`)
-  const sums = [tarball, sdkTarball, sbom].map((file) => `${checksumOf(file)}  ${file}\n`)
+  const sums = [tarball, sdkTarball, ...(HAS_ARCHIVE ? [ARCHIVE] : []), sbom].map(
+    (file) => `${checksumOf(file)}  ${file}\n`,
+  )
   writeFileSync(join(directory, 'SHA256SUMS'), sums.join(''))
 }
 
-/**
- * npm fixes the order and times of the files, but keeps their modes, which depend on the umask. So
- * it packs a copy.
- */
-function pack(source: string): void {
-  using copy = mkdtempDisposableSync(join(tmpdir(), 'plasma-release-'))
-  const [{ files }] = npm(source, 'pack', '--ignore-scripts', '--dry-run')
-  for (const { path, mode } of files) {
-    cpSync(join(source, path), join(copy.path, path))
-    chmodSync(join(copy.path, path), mode & 0o100 ? 0o755 : 0o644)
-  }
-  npm(copy.path, 'pack', '--ignore-scripts', '--pack-destination', directory)
+/** npm fixes the order and times of the files, but keeps their modes, which depend on the umask. */
+function pack(root: string): void {
+  for (const file of globSync('**/{*,.*}', { cwd: root }).map((path) => join(root, path)))
+    chmodSync(file, statSync(file).mode & 0o100 ? 0o755 : 0o644)
+  npm(root, 'pack', '--ignore-scripts', '--pack-destination', directory)
 }
 
 /** Lists what is installed with the package on any platform. */
@@ -78,12 +85,7 @@ function describe(): object {
   // The lock file names no registry. `--omit=dev` would also drop what the development tools share
   // with Plasma.
   const all: Sbom = npm(ROOT, 'sbom', '--sbom-format=spdx', '--package-lock-only')
-  const onlyInClones = [nodePackage.name, ...Object.keys(nodePackage.optionalDependencies)]
-  const installed = Object.entries(lock.packages)
-    .filter(([, entry]) => !('dev' in entry || 'devOptional' in entry))
-    .map(([path, entry]) => ({ name: path.split('node_modules/').at(-1) ?? '', ...entry }))
-    .filter(({ name }) => !onlyInClones.includes(name))
-    .map((entry) => `${entry.name} ${Reflect.get(entry, 'version')}`)
+  const installed = SERVER_PACKAGES.map(({ name, version }) => `${name} ${version}`)
   const packages = all.packages.filter((each) =>
     installed.includes(`${each.name} ${each.versionInfo}`),
   )

@@ -15,16 +15,9 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  # The image's check is made more often, so that "docker compose up --wait" returns sooner.
   healthcheck:
-    test:
-      [
-        CMD,
-        node,
-        -e,
-        "fetch('http://127.0.0.1:8081/ready').then((r) => process.exit(r.ok ? 0 : 1))",
-      ]
-    interval: 5s
-    start_period: 2m
+    interval: 10s
 
 x-cluster: &cluster
   PLASMA_CLUSTER_NODES: "[n1, n2, n3]"

@@ -9,3 +9,7 @@ client: { host: 0.0.0.0, port: 2379 }
 http: { host: 0.0.0.0, port: 8081 }
 links: { host: 0.0.0.0, port: 24791 }
 access: iam
+# Chainfire keeps old values for an hour, or less if there are very many.
+limits:
+  keepSeconds: 3600
+  keepRevisions: 500000

@@ -132,12 +132,13 @@ groups:
           description: Free space on its volume. See docs/guides/troubleshooting.md#disk-space.
 
       - alert: PlasmaBackupTooOld
-        expr: plasma_findings{cause="backup-old"} > 0
+        # Every node reports this, so the alert outlives the nodes that have taken the backups.
+        expr: max by (job) (plasma_findings{cause="backup-old"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has missed two backups"
-          description: The nodes' logs give the cause. See docs/guides/backup.md.
+          summary: "Scheduled backups have stopped"
+          description: Run plasma status, which says where. See docs/guides/backup.md.
 
       - alert: PlasmaBackupFailed
         expr: increase(plasma_backup_failures_total[1h]) > 0

@@ -139,6 +139,7 @@ export class Server {
           mainGroup: GROUP,
           stores: flare.stores,
           invites: new InviteStore(records),
+          records,
           wallMs: () => clock.wallMs(),
           autoCompaction: () => true,
           clientUrlOf: (name) => `http://${endpointOf(name)}`,

@@ -109,6 +109,10 @@ export interface OpenPort {
   readonly port: number
   /** The number of open HTTP/2 connections on this thread. */
   connections(): number
+  /** Counts the connections with a client certificate, by the ID of its CA. */
+  connectionsByCa(): Record<string, number>
+  /** See `Listener.isAuthority`. */
+  isAuthority(id: string): boolean
   /** Replaces the certificates for future connections. */
   renew(identity: TlsIdentity): void
   /** Stops listening, ends calls with UNAVAILABLE, and resolves when all connections are closed. */
@@ -147,6 +151,8 @@ export async function openPort(
   return {
     port: listener.port,
     connections: () => transport.connections(),
+    connectionsByCa: () => listener.connectionsByCa(),
+    isAuthority: (id) => listener.isAuthority(id),
     renew: (identity) => listener.renew(identity),
     async close() {
       server.stop()

@@ -3,15 +3,15 @@
  * a data directory.
  */
 
+import { relative, sep } from 'node:path'
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import { type CheckedConfig, checkTogether } from '../node/cluster/config-check.ts'
-import { advertisedHosts, certificateProblems } from '../node/config/certificate-problems.ts'
+import { advertisedHosts, problemsOfTls } from '../node/config/certificate-problems.ts'
 import { nodeConfigFiles } from '../node/config/files.ts'
 import type { ConfigFormat } from '../node/config/format.ts'
 import { loadParsedConfig } from '../node/config/load.ts'
 import { ConfigError, type ConfigProblem, formatProblem } from '../node/config/problem.ts'
-import { readTlsFiles } from '../node/config/tls-files.ts'
 import { loadConfigFormat, type ServiceList } from '../node/service.ts'
 import { collect } from './flags.ts'
 
@@ -42,8 +42,10 @@ export async function defineCommand(config: Command, services: ServiceList): Pro
 function check(format: ConfigFormat, target: string, flags: CheckFlags): void {
   const files = nodeConfigFiles(target)
   const { nodes, invalid } = loadAll(format, files, flags)
+  // A single file in the directory itself may be all that one machine has, unlike a single folder.
+  const areAll = files.length > 1 || files.some((file) => relative(target, file).includes(sep))
   // A file that cannot be read would only cause misleading findings about the others.
-  const together = checkTogether(invalid.length > 0 ? [] : nodes)
+  const together = checkTogether(invalid.length > 0 ? [] : nodes, areAll)
   const errors = [...invalid, ...together.errors]
   const warnings = [
     ...together.warnings,
@@ -94,12 +96,10 @@ function certificateWarnings({ config, locate }: CheckedConfig): ConfigProblem[]
   if (config.tls === undefined) return []
   // The addresses of this machine say nothing about those of the node's.
   const hosts = advertisedHosts(config, () => [])
-  return certificateProblems(readTlsFiles(config.tls).files, hosts, Date.now()).map(
-    ({ message, detail, fix }) => ({
-      location: locate('tls.cert'),
-      path: 'tls.cert',
-      message: `the ${message}: ${detail}`,
-      fix,
-    }),
-  )
+  return problemsOfTls(config.tls, hosts).map(({ message, detail, fix }) => ({
+    location: locate('tls.cert'),
+    path: 'tls.cert',
+    message: `the ${message}: ${detail}`,
+    fix,
+  }))
 }

@@ -10,7 +10,15 @@ const OTHER = 'Other commands:'
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Create and run a cluster:': ['new', 'init', 'config', 'cert', 'node', 'up'],
   'Add and remove nodes:': ['invite', 'join', 'member'],
-  'Check and upgrade a cluster:': ['status', 'doctor', 'ok-to-stop', 'smoke', 'upgrade'],
+  'Check and upgrade a cluster:': [
+    'status',
+    'ready',
+    'doctor',
+    'bug-report',
+    'ok-to-stop',
+    'smoke',
+    'upgrade',
+  ],
   'Back up and recover:': ['backup', 'restore', 'recover', 'skip-entry'],
   'Simulate and measure:': ['sim', 'bench'],
 }

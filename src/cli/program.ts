@@ -33,25 +33,7 @@ export async function runProgram(
     process.exit()
   })
 
-  useServices(services)
-  const program = new Command('plasma')
-    .description(
-      'Plasma is an actor-model cluster runtime for TypeScript, with a deterministic simulator.',
-    )
-    .version(versionOfPackage())
-    .showSuggestionAfterError()
-    .exitOverride()
-  const add: AddCommand = async (name, description, load) => {
-    const command = program.command(name).description(description)
-    if (isInvoked(name)) await (await load()).defineCommand(command, services)
-  }
-  await addNodeCommands(program, add, services)
-  await addOperatorCommands(program, add)
-  const added = [...services.all.flatMap(({ commands = [] }) => commands), ...more]
-  for (const { name, description, load } of added) await add(name, description, load)
-  addCompletionCommand(program)
-  groupCommands(program, added)
-
+  const program = await defineProgram(services, more, isInvoked)
   try {
     // Node has already replaced the bytes of an argument that are not UTF-8.
     const invalidIndex = process.argv.slice(2).findIndex((argument) => argument.includes('\ufffd'))
@@ -67,6 +49,33 @@ export async function runProgram(
     // Exit now, because worker threads that already started would keep the process alive.
     process.exit(reportError(error))
   }
+}
+
+/** Returns the commands. Only those that `isNeeded` selects have their options and subcommands. */
+export async function defineProgram(
+  services: ServiceList,
+  more: readonly ServiceCommand[],
+  isNeeded: (name: string) => boolean,
+): Promise<Command> {
+  useServices(services)
+  const program = new Command('plasma')
+    .description(
+      'Plasma is an actor-model cluster runtime for TypeScript, with a deterministic simulator.',
+    )
+    .version(versionOfPackage())
+    .showSuggestionAfterError()
+    .exitOverride()
+  const add: AddCommand = async (name, description, load) => {
+    const command = program.command(name).description(description)
+    if (isNeeded(name)) await (await load()).defineCommand(command, services)
+  }
+  await addNodeCommands(program, add, services)
+  await addOperatorCommands(program, add)
+  const added = [...services.all.flatMap(({ commands = [] }) => commands), ...more]
+  for (const { name, description, load } of added) await add(name, description, load)
+  addCompletionCommand(program)
+  groupCommands(program, added)
+  return program
 }
 
 /**
@@ -128,6 +137,7 @@ async function addNodeCommands(
       '--ca-key <file>',
       "save the CA's key, to issue more client certificates (default: certs/ca.key for several machines, and otherwise discard it)",
     )
+    .option('--set <key=value>', 'set a key in all configs (repeatable)', collect)
     .action(async (directory: string, options) => {
       const { initCluster, nextSteps } = await import('./init/command.ts')
       for (const file of await initCluster(services, directory, options))
@@ -137,8 +147,8 @@ async function addNodeCommands(
 
   await add(
     'cert',
-    'Issue and renew the certificates of nodes and clients',
-    () => import('./init/cert-command.ts'),
+    'Issue, renew and revoke certificates, and replace the CA',
+    () => import('./cert/command.ts'),
   )
 
   program
@@ -205,6 +215,14 @@ async function addOperatorCommands(program: Command, add: AddCommand): Promise<v
     const { runStatus } = await import('./status/command.ts')
     process.exitCode = await runStatus(target, { ...options, json: options.json === true })
   })
+
+  await add('ready', 'Check that nodes serve requests', () => import('./status/ready.ts'))
+
+  await add(
+    'bug-report',
+    'Collect what a bug report needs from all nodes, without secrets or data',
+    () => import('./membership/bug-report.ts'),
+  )
 
   await add(
     'ok-to-stop',

@@ -16,6 +16,7 @@ import type { ClientEnvironment } from './channel.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
 import { Iam } from './iam/client.ts'
 import { Tokens } from './iam/tokens.ts'
+import { Certificates } from './membership/certificates.ts'
 import { Invites } from './membership/invites.ts'
 import { Members } from './membership/members.ts'
 import type { UserCredentials } from './password-login.ts'
@@ -54,6 +55,7 @@ export class PlasmaClient {
   readonly cluster: Cluster
   readonly members: Members
   readonly invites: Invites
+  readonly certificates: Certificates
   readonly iam: Iam
   readonly tokens: Tokens
   readonly #endpoints: Endpoints
@@ -74,6 +76,7 @@ export class PlasmaClient {
     this.cluster = new Cluster(this.#endpoints)
     this.members = new Members(this.#endpoints)
     this.invites = new Invites(this.#endpoints)
+    this.certificates = new Certificates(this.#endpoints)
     this.iam = new Iam(this.#endpoints)
     this.tokens = new Tokens(this.#endpoints)
   }

@@ -24,7 +24,8 @@ const MAX_NAMES = 32
 const publicKey = bytes(32)
 const signature = bytes(64)
 const pem = text(256 * 1024)
-const settings = list(pair(text(256), text(4096)), 128)
+export const MAX_SETTING_LENGTH = 4096
+const settings = list(pair(text(256), text(MAX_SETTING_LENGTH)), 128)
 
 /** Sent by the member. It must keep this form in all releases. */
 export const memberHello = struct({

@@ -12,6 +12,7 @@ import { InviteStore } from '../api/membership/invite-store.ts'
 import { type OpenPort, openPort } from '../api/port.ts'
 import { assembleClientPort } from '../api/server.ts'
 import { type ServiceHandlers, storesOf } from '../api/service.ts'
+import { redactStatus } from '../formats/bug-report.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { MemoryBudget } from '../rpc/memory-budget.ts'
 import type { Peer } from '../rpc/transport.ts'
@@ -55,10 +56,15 @@ export async function startClientServer(
   ready.serve(MEMBERS, (data) => {
     urls = data as ClientUrls
   })
+  const describeCluster = async () => {
+    const [members, health] = await Promise.all([reports['/cluster'](), reports['/tolerance']()])
+    return redactStatus({ ...members, tolerance: health, roster: thread.roster() })
+  }
+  const isAuthority = (id: string): boolean => port.isAuthority(id)
   const assembled = assembleClientPort(
     {
       ...{ gate, limits, clock, meter, log },
-      membership: membershipDeps(serving, () => urls, audit),
+      membership: { ...membershipDeps(serving, () => urls, audit), describeCluster, isAuthority },
       backup: { ...backupDeps(serving, thread.activity), audit, log },
       hasSpace: async () => (await pages.space.run()) === undefined,
     },
@@ -74,7 +80,8 @@ export async function startClientServer(
     memory: thread.memory,
     httpHandler: publicPages({ ...pages, reports }, pageGuard(spec)),
   }
-  return closingWith(await openPort(listening, assembled), serving)
+  const port = await openPort(listening, assembled)
+  return closingWith(port, serving)
 }
 
 /** Returns the port, whose `close` then also closes the services. */
@@ -119,7 +126,7 @@ export function membershipDeps(
   const { spec, node, external, timeoutMs, roster, records } = thread
   const { limits } = spec.tree
   return {
-    ...{ node, external, timeoutMs, roster, audit, randomBytes },
+    ...{ node, external, timeoutMs, roster, records, audit, randomBytes },
     mainGroup: spec.groups[0].id,
     stores: storesOf(handlers),
     invites: new InviteStore(records),

@@ -94,6 +94,8 @@ export interface HttpPortDeps {
 export function httpPortOf(deps: HttpPortDeps): {
   routes: HttpRoutes
   gateway: JsonGateway | undefined
+  status(): Promise<object>
+  metrics(): Promise<string>
   /** Stops serving the metrics to the other threads. */
   close(): void
 } {
@@ -128,7 +130,13 @@ export function httpPortOf(deps: HttpPortDeps): {
     ),
     ...(spec.faults ? { faults: faultInjector(spec, shards, links) } : {}),
   })
-  return { routes, close, gateway: added.find(({ gateway }) => gateway)?.gateway }
+  return {
+    routes,
+    gateway: added.find(({ gateway }) => gateway)?.gateway,
+    status: () => statusReport(report),
+    metrics: pages.metrics,
+    close,
+  }
 }
 
 function groupRouters(spec: NodeSpec, shards: Shards): ReadonlyMap<GroupId, Chainfire> {

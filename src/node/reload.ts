@@ -52,7 +52,7 @@ export async function reloadConfig(deps: ReloadDeps, load: () => NodeConfig): Pr
   const { applied, needRestart } = changes
   if (applied.includes('links.bootstrap')) links.setBootstrap(config.links.bootstrap)
   if (applied.some((key) => key.startsWith('backup.'))) deps.restartBackups()
-  await shards.requestServers(SETTINGS, configuredSpec(config))
+  await shards.announce(SETTINGS, configuredSpec(config))
   for (const service of services) service.onReload?.()
   reportSettings(config, deps.meter)
   for (const group of spec.tree.groups)

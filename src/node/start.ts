@@ -32,6 +32,7 @@ import { advertisedHosts } from './config/certificate-problems.ts'
 import { type NodeConfig, serviceListenersOf } from './config/format.ts'
 import { sizingOf } from './config/sizing.ts'
 import { assignDeeply, configuredSpec } from './configured-spec.ts'
+import { DiagnosticsCollector } from './diagnostics/collector.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
 import { checkLogDamage } from './disk/log-damage.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
@@ -45,11 +46,13 @@ import { connectionLimits, openFileLimit, readFilesOf } from './os/file-limit.ts
 import { claimPort, resolveListenHost } from './os/ports.ts'
 import { pageGuard } from './pages.ts'
 import { reloadConfig, reportSettings } from './reload.ts'
+import { readRevoked, watchRevocations } from './revocation-watcher.ts'
 import type { ServiceList } from './service.ts'
 import { startServing } from './serving.ts'
 import { advertisedPort, buildNodeSpec, type ClaimedPort, type NodeSpec } from './spec.ts'
 import { NodeFindings } from './telemetry/node-findings.ts'
 import { shardReporter } from './telemetry/report.ts'
+import type { ShardReport } from './telemetry/status-report.ts'
 import { loadThreadServices, type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 import { workerModule } from './worker-module.ts'
 
@@ -146,7 +149,9 @@ async function startParts(
   const client = await claimOwnPort('client', config.client)
   const http = await claimOwnPort('http', config.http)
   const otherPorts = await claimOtherPorts(config)
-  const tls = config.tls && { identity: readTlsIdentity(config.tls) }
+  const tls = config.tls && {
+    identity: { ...readTlsIdentity(config.tls), revoked: readRevoked(config.data) },
+  }
   const advertised = advertisedPort(config, 'client', client.port)
   const known = membership.roster === undefined ? [] : nodesOf(membership.roster)
   const members = new ClientUrlStore(join(config.data, 'members.json'), known, {
@@ -192,6 +197,7 @@ async function startParts(
   const rosterAccess = shareRoster(spec, membership, cleanup)
   const linkAccess = shareLinks(spec, links, cleanup)
   const mainDeps = prepared.map(({ actorDeps }) => actorDeps)
+  let diagnostics: DiagnosticsCollector | undefined
   const thread = setUpThread({
     services,
     spec,
@@ -199,6 +205,7 @@ async function startParts(
     rosterAccess,
     linkAccess,
     mainDeps,
+    diagnostics: () => diagnostics,
     telemetry,
   })
   const shards = await startShards(spec, thread, prepared, embedding)
@@ -239,13 +246,15 @@ async function startParts(
   const findings: NodeFindings = new NodeFindings({
     ...{ spec, external, disk: thread.disk },
     shardReports: shardReporter(spec, shards),
-    ofServices: (reports) => running.flatMap((service) => [...(service.findings?.(reports) ?? [])]),
-    certificateProblems: () => certificates?.problems ?? [],
-    backupAge: () => backups.age,
+    ofParts: (reports) => [
+      ...(certificates?.findings(config.node, (id) => connectionsOfCa(reports, id)) ?? []),
+      ...backups.findings(),
+      ...running.flatMap((service) => [...(service.findings?.(reports) ?? [])]),
+    ],
   })
   cleanup.defer(() => findings.close())
   const slots = new ConnectionSlots({ ...thread, port: 'http', limit: maxConnections.http })
-  const { routes, gateway, close } = httpPortOf({
+  const { routes, gateway, close, ...reports } = httpPortOf({
     services: services.node,
     serving,
     shards,
@@ -255,6 +264,11 @@ async function startParts(
     disk: thread.disk,
   })
   cleanup.defer(close)
+  const formats = () => ({
+    clusterVersion: membership.roster?.clusterVersion,
+    ...thread.versions(),
+  })
+  diagnostics = new DiagnosticsCollector({ config, spec, shards, log, formats, ...reports })
   const httpHandler = serve(routes, thread.log, pageGuard(spec))
   const listener = config.http.isClosed
     ? undefined
@@ -270,9 +284,16 @@ async function startParts(
       })
   cleanup.defer(() => listener?.close(0))
   const certificates = watchCertificates({ config, spec, shards, listener, ...telemetry })
+  const stopping = new AbortController()
+  if (certificates && tls?.identity.ca !== undefined) {
+    const onChange = (revoked: readonly string[]) => certificates.revoke(revoked)
+    const known = tls.identity.revoked
+    void watchRevocations({ records, data: config.data, known, log, onChange }, stopping.signal)
+  }
   const backup = backupDeps(serving, thread.activity)
-  const backups = new NodeBackups(config, backup, thread)
+  const backups = new NodeBackups({ config, source: backup, records, ...telemetry })
   cleanup.defer(async () => {
+    stopping.abort()
     backups.stop()
     findings.close()
     Atomics.store(spec.stopping, 0, 1)
@@ -365,6 +386,9 @@ function warnOfOtherRole({ config, roster }: NodeMembership, log: Log): void {
   )
 }
 
+const connectionsOfCa = (reports: readonly ShardReport[], id: string): number =>
+  reports.reduce((sum, { connectionsByCa }) => sum + (connectionsByCa?.[id] ?? 0), 0)
+
 type CertificateDeps = Parts &
   Pick<NodeThread, 'meter'> & { readonly listener: Listener | undefined }
 
@@ -384,7 +408,7 @@ function watchCertificates({
     meter,
     log,
     onReload(identity) {
-      void shards.requestServers(CERTIFICATES, identity)
+      void shards.announce(CERTIFICATES, identity)
       listener?.renew(identity)
     },
   })

@@ -1,6 +1,7 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
 import { groupRange } from '../actors/chainfire/state-keys.ts'
+import { type DiagnosticsSource, defineDiagnostics } from '../actors/diagnostics/actor.ts'
 import type { NodeActorDeps } from '../actors/options.ts'
 import {
   actorKeyOfGroup,
@@ -87,6 +88,8 @@ export interface ThreadOptions {
   readonly linkAccess: LinkAccess
   /** What the services' actors need on the main thread only. */
   readonly mainDeps?: readonly (object | undefined)[]
+  /** On the main thread only. It returns undefined until the node has started. */
+  readonly diagnostics?: () => DiagnosticsSource | undefined
   /** Default: the thread opens its own. */
   readonly telemetry?: Pick<NodeThread, 'log' | 'meter'>
 }
@@ -108,7 +111,10 @@ export function setUpThread(options: ThreadOptions): NodeThread {
     isStopping: () => Atomics.load(spec.stopping, 0) === 1,
   }
   Object.assign(deps, ...services.node.map((service) => service.actorDeps?.(spec)), ...mainDeps)
-  const actors = defineActors(tree, deps, services.actors)
+  const actors = [
+    ...defineActors(tree, deps, services.actors),
+    defineDiagnostics(() => options.diagnostics?.()),
+  ]
   return {
     program: { actors, ports: PORTS },
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
@@ -184,6 +190,7 @@ export function manageServer(
   const stopMonitor = serveTelemetry(ready, meter, (info) =>
     Object.assign(
       { connections: server?.connections() ?? 0 },
+      spec.tls?.identity.ca !== undefined && { connectionsByCa: server?.connectionsByCa() },
       ...services.map((service, i) => service.report?.(info, handlers[i])),
     ),
   )

@@ -164,7 +164,17 @@ export class Listener {
     return (this.#server.address() as AddressInfo).port
   }
 
-  /** Replaces the certificates for future connections. */
+  /** Returns the number of open connections with a client certificate, by the ID of its CA. */
+  connectionsByCa(): Record<string, number> {
+    return this.#tls?.clients.countByCa() ?? {}
+  }
+
+  /** See `CertifiedClients.isAuthority`. */
+  isAuthority(id: string): boolean {
+    return this.#tls?.clients.isAuthority(id) ?? false
+  }
+
+  /** See `TlsAcceptor.renew`. */
   renew(identity: TlsIdentity): void {
     this.#tls?.renew(identity)
   }

@@ -12,14 +12,12 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
+import { CertifiedClients, type ClientTrust } from './certified-clients.ts'
+import { connectionId } from './transport.ts'
 
 /** Certificates and key in PEM. */
-export interface TlsIdentity {
-  /** The server certificate, followed by any intermediate certificates. */
-  readonly cert: string
+export interface TlsIdentity extends ClientTrust {
   readonly key: string
-  /** The CAs that client certificates are verified against. */
-  readonly ca: string | undefined
   /** `optional` accepts a client without a certificate, but not one with an invalid certificate. */
   readonly clientAuth: 'none' | 'optional' | 'required'
 }
@@ -38,11 +36,15 @@ export interface TlsAcceptorOptions {
 
 export class TlsAcceptor {
   readonly #server: Server
+  /** The value of `clients.removals` when each open connection was accepted, by `connectionId`. */
+  readonly #accepted = new Map<string, number>()
+  readonly clients: CertifiedClients
 
   /** Throws OpenSSL's error for unusable certificates. */
   constructor(options: TlsAcceptorOptions) {
     const { identity, protocols, handshakeMs = HANDSHAKE_TIMEOUT_MS, onConnection } = options
     const { clientAuth } = identity
+    this.clients = new CertifiedClients(identity)
     this.#server = createServer({
       ...contextOptions(identity),
       ALPNProtocols: [...protocols],
@@ -51,23 +53,31 @@ export class TlsAcceptor {
       rejectUnauthorized: clientAuth === 'required',
     })
     this.#server.on('secureConnection', (socket) => {
-      if (clientAuth === 'optional' && hasInvalidCertificate(socket)) socket.destroy()
-      else {
-        if (socket.authorized) closeAtExpiry(socket)
-        onConnection(socket)
-      }
+      const removals = this.#accepted.get(connectionId(socket))
+      const isAdmitted = socket.authorized
+        ? this.clients.admit(socket, removals)
+        : !hasCertificate(socket)
+      if (isAdmitted) onConnection(socket)
+      else socket.destroy()
     })
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
 
   /** Takes over a connection whose first bytes have been put back. */
   accept(socket: Socket): void {
+    const id = connectionId(socket)
+    this.#accepted.set(id, this.clients.removals)
+    socket.once('close', () => this.#accepted.delete(id))
     this.#server.emit('connection', socket)
   }
 
-  /** Replaces the certificates for future connections. `clientAuth` does not change. */
+  /**
+   * Replaces the certificates for future connections, and closes the connections of clients that
+   * are no longer trusted. `clientAuth` does not change.
+   */
   renew(identity: TlsIdentity): void {
     this.#server.setSecureContext(contextOptions(identity))
+    this.clients.update(identity)
   }
 }
 
@@ -112,25 +122,4 @@ function contextOptions({ cert, key, ca }: TlsIdentity): TlsOptions {
   }
 }
 
-/** The longest delay that `setTimeout` accepts. */
-const TIMER_MAX_MS = 2 ** 31 - 1
-
-/**
- * Closes the connection when the client certificate expires. Unlike an error status, this makes
- * clients reconnect with their renewed certificate and resume their watches.
- */
-function closeAtExpiry(socket: TLSSocket): void {
-  const expiresMs = socket.getPeerX509Certificate()?.validToDate.getTime()
-  if (expiresMs === undefined) return
-  const check = (): void => {
-    if (Date.now() >= expiresMs) socket.destroy()
-    else timer = arm()
-  }
-  const arm = (): NodeJS.Timeout =>
-    setTimeout(check, Math.max(0, Math.min(expiresMs - Date.now(), TIMER_MAX_MS))).unref()
-  let timer = arm()
-  socket.once('close', () => clearTimeout(timer))
-}
-
-const hasInvalidCertificate = (socket: TLSSocket): boolean =>
-  !socket.authorized && socket.getPeerX509Certificate() !== undefined
+const hasCertificate = (socket: TLSSocket): boolean => socket.getPeerX509Certificate() !== undefined

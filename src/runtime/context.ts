@@ -421,9 +421,9 @@ class RequestCaller implements Caller<unknown, unknown> {
 
 function withActorField(log: Log, actor: string): Log {
   return {
-    debug: (fields, message) => log.debug({ actor, ...fields }, message),
-    info: (fields, message) => log.info({ actor, ...fields }, message),
-    warn: (fields, message) => log.warn({ actor, ...fields }, message),
-    error: (fields, message) => log.error({ actor, ...fields }, message),
+    debug: (fields, message) => log.debug({ ...fields, actor }, message),
+    info: (fields, message) => log.info({ ...fields, actor }, message),
+    warn: (fields, message) => log.warn({ ...fields, actor }, message),
+    error: (fields, message) => log.error({ ...fields, actor }, message),
   }
 }

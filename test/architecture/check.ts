@@ -15,6 +15,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const SOURCES = [
   'main.ts',
   'services.ts',
+  'tools.ts',
   'src',
   'apps',
   'sim',

@@ -1,6 +1,6 @@
 /** Packs the package, installs it in an empty directory, and runs it with the host's Node. */
 
-// @covers build.ts build-sdk.ts release.ts bin src/cli/new src/{durable/actors,durable/workflows,durable/worker,client,cli}/index.ts sim/index.ts
+// @covers build.ts build-sdk.ts release{,-archive,-tree}.ts bin src/cli/new src/{durable/actors,durable/workflows,durable/worker,client,cli}/index.ts sim/index.ts
 
 import assert from 'node:assert/strict'
 import {
@@ -18,14 +18,14 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
+import { ARCHIVE_ROOT } from '../../release-archive.ts'
+import { SERVER_PACKAGES } from '../../release-tree.ts'
 import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { isAlive, until } from '../support/cluster.ts'
-import { Container, instructions, unlessContainers } from '../support/container.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { codeBlocks } from '../support/guide.ts'
-import { Lab } from '../support/lab.ts'
 import { replaceLinks } from '../support/markdown.ts'
 import { fetchPage } from '../support/page.ts'
 import { freePorts } from '../support/ports.ts'
@@ -45,7 +45,6 @@ const { PATH } = USER_ENV
 /** Writes the working tree to the standard output, without what is installed or built. */
 const ARCHIVE = `tar -cC "$ROOT" --exclude=./.git --exclude=./node_modules --exclude=./dist --exclude=./site .`
 const SBOM_TIME = { SOURCE_DATE_EPOCH: '1700000000' }
-const OLDEST_ZOD = manifest.peerDependencies.zod.slice(1)
 
 describe('the packed package', () => {
   let directory: string
@@ -75,7 +74,7 @@ describe('the packed package', () => {
     })
     assert.equal(packed.code, 0, packed.stdout + packed.stderr)
     rmSync(source, { recursive: true })
-    await shell(directory, `npm init --yes && npm install ./plasma-cluster-*.tgz zod@${OLDEST_ZOD}`)
+    await shell(directory, `npm init --yes && npm install ./plasma-cluster-*.tgz`)
     // The package brings no Node. On an old host, the launcher switches to one that is installed
     // beside it.
     const nodePackage = `node_modules/node-${process.platform}-${process.arch}`
@@ -101,6 +100,7 @@ describe('the packed package', () => {
       'dist',
       'docs',
       'examples',
+      'node_modules',
       'package.json',
       'proto',
       'sim',
@@ -115,7 +115,7 @@ describe('the packed package', () => {
 
   it('has no dead link', () => {
     const dead: string[] = []
-    for (const page of globSync('**/*.md', { cwd: installed })) {
+    for (const page of globSync('**/*.md', { cwd: installed, exclude: ['node_modules'] })) {
       replaceLinks(page, readFileSync(join(installed, page), 'utf8'), (target) => {
         if (!existsSync(join(installed, target))) dead.push(`${page}: ${target}`)
         return target
@@ -125,7 +125,10 @@ describe('the packed package', () => {
   })
 
   it('has checksums and an SBOM, and installs no Node', async () => {
-    assert.match(await shell(directory, 'sha256sum -c SHA256SUMS'), /tgz: OK\n.*json: OK/)
+    assert.match(
+      await shell(directory, 'sha256sum -c SHA256SUMS'),
+      /tgz: OK\n.*tar.gz: OK\n.*json: OK/,
+    )
     const sbom = await shell(directory, 'cat *.spdx.json')
     const listed = new Set(JSON.parse(sbom).packages.map(({ name }: { name: string }) => name))
     for (const name of [...Object.keys(manifest.dependencies), 'zod', 'sonic-boom'])
@@ -158,25 +161,34 @@ node bin/plasma.js init mine --nodes n1 --access open`
     assert.ok(!existsSync(join(clone, 'node_modules/typescript')))
   })
 
-  it("is installed by the Dockerfile's commands", { skip: unlessContainers() }, async (t) => {
-    const image = join(directory, 'image')
-    const moved = (text: string) => text.replaceAll(/ (?=\/(tmp|usr|etc|var)\/)/g, ` ${image}`)
-    mkdirSync(join(image, 'tmp'), { recursive: true })
-    // The machine has Debian's packages already.
-    const steps = instructions('RUN').filter((step) => !step.startsWith('apt-get'))
-    const script = [`cp ${instructions('COPY')}`, ...steps].map(moved).join(' && ')
-    await shell(directory, `export npm_config_prefix=${image}/usr/local && ${script}`)
-    const lab = await Lab.create()
-    t.after(() => lab.close())
-    const container = new Container(await lab.addHost('public'), {
-      image,
-      user: '54321:0',
-      env: { PLASMA_CLUSTER_SECRET: 'the secret of the test' },
-      mounts: { '/var/lib/plasma': join(image, 'var/lib/plasma') },
-    })
-    await container.child.waitUntilReady()
-    await container.plasma('flare put greeting hello', await container.plasma('iam bootstrap ada'))
-    assert.equal(await container.stop(), 0)
+  it('installs exactly the packages of the lock file, and so has the archive', async () => {
+    const prefix = join(directory, 'global')
+    await shell(directory, `npm install --global --prefix ${prefix} ./plasma-cluster-*.tgz`)
+    await shell(directory, `tar -xf plasma-*.tar.gz -C ${prefix}`)
+    const packagesIn = (cwd: string) =>
+      new Set(
+        globSync('**/node_modules/{*,@*/*}/package.json', { cwd }).map((file) => {
+          const { name, version } = JSON.parse(readFileSync(join(cwd, file), 'utf8'))
+          return `${name}@${version}`
+        }),
+      )
+    const locked = SERVER_PACKAGES.filter(({ path }) => existsSync(join(ROOT, path)))
+    const expected = new Set(locked.map(({ name, version }) => `${name}@${version}`))
+    assert.deepEqual(packagesIn(join(prefix, 'lib/node_modules/plasma-cluster')), expected)
+    const project = mkdtempSync(join(prefix, 'project-'))
+    await shell(project, `npm init --yes && npm install ${directory}/plasma-cluster-*.tgz`)
+    assert.deepEqual(
+      packagesIn(project),
+      new Set([...expected, `${manifest.name}@${manifest.version}`]),
+    )
+    const unpacked = join(prefix, ARCHIVE_ROOT)
+    assert.deepEqual(packagesIn(unpacked), expected)
+    const binaries = globSync('**/*.{node,bare}', { cwd: unpacked })
+    assert.deepEqual(
+      binaries.filter((path) => !path.includes(`linux-${process.arch}`)),
+      [],
+    )
+    rmSync(prefix, { recursive: true })
   })
 
   it('is the same when it is built later, in another directory and with another umask', async () => {
@@ -327,7 +339,7 @@ export default defineDurableActor({ kind: 'caller', state: z.object({}), handler
       '-e',
       client,
     )
-    assert.match(stderr, /with zod 4\.2, but the project has 4\.99.* npm install zod@4\.2\n/)
+    assert.match(stderr, /with zod (4\.\d+), but the project has 4\.99.* npm install zod@\1\n/)
     assert.equal(code, 0)
   })
 

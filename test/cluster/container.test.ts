@@ -25,6 +25,7 @@ import {
   childrenOf,
   createAdministrator,
   createVolume,
+  HEALTH_CHECK,
   unlessContainers,
   WAIT_MS,
 } from '../support/container.ts'
@@ -41,7 +42,6 @@ const ONE_NODE = {
 
 interface Service {
   readonly environment: Record<string, string>
-  readonly healthcheck: { readonly test: string[] }
   readonly volumes: { readonly target: string }[]
 }
 
@@ -159,13 +159,12 @@ describe('a container', { skip: unlessContainers('docker-compose') }, () => {
       )
       return new Container(host, { env: environment, mounts: { ...mounts, '/etc/hosts': hosts } })
     })
-    for (const [i, node] of nodes.entries()) {
+    for (const node of nodes) {
       await node.child.waitForLine(/"msg":"ready"/, WAIT_MS)
-      const check = members[i]?.service.healthcheck.test.slice(1) ?? []
       await until(
         WAIT_MS,
         () => node.child.output,
-        async () => (await node.exec(check)).code === 0,
+        async () => (await node.exec(HEALTH_CHECK)).code === 0,
       )
     }
     const token = await createAdministrator(nodes)

@@ -7,6 +7,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
+import type { MemberList } from '../../src/client/membership/members.ts'
 import { runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
 import {
@@ -167,8 +168,8 @@ describe('the Helm chart', { skip }, () => {
     }
     const first = await permanent()
     await kubernetes.ok(`helm upgrade plasma ${CHART} --reuse-values`)
-    const scaled = await kubernetes.run(`helm upgrade plasma ${CHART} --set replicas=5`)
-    assert.match(scaled.stderr, /replicas cannot be changed/)
+    const scaled = await kubernetes.run(`helm upgrade plasma ${CHART} --set replicas=1`)
+    assert.match(scaled.stderr, /could lose its majority/)
     // Without a server, Helm generates new secrets.
     const rendered = await kubernetes.ok(
       `helm template plasma ${CHART} --set replicas=1 -s templates/secrets.yaml -s templates/config.yaml`,
@@ -176,6 +177,8 @@ describe('the Helm chart', { skip }, () => {
     const applied = await kubernetes.run('kubectl apply --dry-run=server -f -', rendered)
     assert.equal(applied.stderr.match(/field is immutable/g)?.length, 3, applied.stderr)
     await kubernetes.ok('helm uninstall plasma')
+    // No garbage collector runs here, and these pods would block the new StatefulSet.
+    await kubernetes.ok('kubectl delete pods --all')
     await kubernetes.ok(`helm install plasma ${CHART}`)
     assert.deepEqual(await permanent(), first)
     writeFileSync(path('ca.crt'), first[1]?.['ca.crt'] ?? '')
@@ -248,6 +251,69 @@ describe('the Helm chart', { skip }, () => {
     await start(0)
     await expectToServe('restarted')
     assert.doesNotMatch(at(containers, 0).child.output, /node initialized/)
+  })
+
+  /**
+   * Runs the guide's commands that create tickets. A pod's commands run in its container, because
+   * no kubelet serves `kubectl exec`.
+   */
+  async function issueTickets(create: string, commands: Record<string, string>): Promise<void> {
+    for (const [name, command] of Object.entries(commands)) {
+      const output = await at(containers, 0).plasma(command.replace('KEY', token))
+      writeFileSync(path(name), /plasma1_[^"\s]*/.exec(output)?.[0] ?? assert.fail(output))
+    }
+    await kubernetes.run('kubectl delete secret plasma-tickets')
+    await kubernetes.ok(create.replaceAll('--from-file=', `--from-file=${kubernetes.directory}/`))
+  }
+
+  const guide = (section: string) => at(codeBlocks(`containers.md#${section}`, 'sh'), 0).split('\n')
+  const commandIn = (line = '') => /-- plasma (.*KEY)/.exec(line)?.[1] ?? assert.fail(line)
+
+  async function expectVoters(count: number): Promise<MemberList['members']> {
+    let members: MemberList['members'] = []
+    await until(WAIT_MS, logs, async () => {
+      members = JSON.parse(await at(containers, 0).plasma('member list', token)).members
+      const isActive = members.every(({ role, state }) => role === 'voter' && state === 'active')
+      return isActive && members.length === count
+    })
+    return members
+  }
+
+  test('the cluster grows to five, and the new nodes have their zones', async () => {
+    const [invite, create = '', upgrade = ''] = guide('grow-the-cluster')
+    await issueTickets(create, { 'plasma-3': commandIn(invite), 'plasma-4': commandIn(invite) })
+    await kubernetes.ok(upgrade.replace('contrib/helm/plasma', CHART))
+    const listed = async () =>
+      (await kubernetes.list<Pod>('pods')).filter(({ metadata }) =>
+        /^plasma-[34]$/.test(metadata.name),
+      )
+    await until(WAIT_MS, logs, async () => (await listed()).length === 2)
+    for (const [i, pod] of (await listed()).entries()) {
+      pods[3 + i] = await kubernetes.schedule(pod, `zone-${i}`)
+      hosts.push(await lab.addHost('public'))
+      addresses = [...addresses, `10.244.${3 + i}.7`]
+      await lab.assign(at(hosts, 3 + i), at(addresses, 3 + i))
+    }
+    publish()
+    await Promise.all([3, 4].map(start))
+    await expectVoters(5)
+    assert.match(
+      await at(containers, 0).plasma('flare store ls --json', token),
+      /zone-0.*zone-1|zone-1.*zone-0/s,
+    )
+  })
+
+  test('a member is replaced under the same name', async () => {
+    const idOf = (members: MemberList['members']) =>
+      members.find(({ name }) => name === 'plasma-3')?.id
+    const before = idOf(await expectVoters(5))
+    await at(containers, 3).stop('SIGKILL')
+    const [replace, create = ''] = guide('replace-a-member')
+    await issueTickets(create, { 'plasma-3': commandIn(replace) })
+    assert.ok(kubernetes.claims.delete('data-plasma-3'))
+    await start(3)
+    assert.notEqual(idOf(await expectVoters(5)), before)
+    await expectToServe('replaced')
   })
 
   test("the worker's example is accepted without a warning", async () => {

@@ -145,6 +145,11 @@ test('the guide recovers a cluster, and then a region', { timeout: 300_000 }, as
   )
   assert.ok(current > revision && (await db.timestamps(1)).first > timestamp)
   await operator.run(operator.next(/fsck/))
+  const resumesEffects = async (): Promise<void> => {
+    assert.partialDeepStrictEqual(await client.actors.pauses(), [{ scope: 'all' }])
+    await client.actors.resume({ scope: 'all', name: '' })
+  }
+  await resumesEffects()
   const audit = (action: string) =>
     operator.run(`plasma iam audit export --node admin --action ${action}`)
   assert.match(await audit('chainfire:cluster:*'), new RegExp(`forced from cluster ${oldId}`))
@@ -152,8 +157,15 @@ test('the guide recovers a cluster, and then a region', { timeout: 300_000 }, as
   assert.match(await operator.run(list, 1), /invalid auth token/)
   assert.match(await operator.run(`plasma join ${oldTicket} old`, 1), /cluster/)
 
-  const ticket = (await operator.run(operator.next(/^plasma invite/))).trim()
-  const joiner = operator.start(operator.next(/^plasma join/).replace('TICKET', ticket))
+  // The node joins as a store, so that its loss below costs a region its quorum, but not the
+  // cluster.
+  const invite = operator.next(/^plasma invite/).replace('voter', 'store')
+  const ticket = (await operator.run(invite)).trim()
+  await operator.run(
+    operator.next(/^plasma join/).replace('TICKET /var/lib/plasma', `${ticket} n4`),
+  )
+  assert.match(readFileSync(join(cluster.directory, 'n4/n4.yaml'), 'utf8'), /zone=b/)
+  const joiner = operator.start('plasma node -c n4/n4.yaml')
   await until(
     WAIT_MS,
     () => `n4 has no replica:\n${joiner.output}`,
@@ -184,6 +196,7 @@ test('the guide recovers a cluster, and then a region', { timeout: 300_000 }, as
   assert.match(await operator.run(recover, 1), /nothing was changed; .* confirm with --yes/)
   assert.match(await operator.run(recover, 1, 'no\n'), /nothing was changed/)
   assert.match(await operator.run(recover, 0, 'yes\n'), /all regions have a quorum/)
+  await resumesEffects()
   assert.match(await audit('flare:region:recover'), /user\/root.*stores=n4/)
   await operator.run(operator.next(/^plasma member remove/))
   await operator.run(operator.next(/fsck/))

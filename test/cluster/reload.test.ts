@@ -3,7 +3,7 @@
  * reality differ.
  */
 
-// @covers src/node/{reload,spec}.ts src/node/config/{reload,certificate-problems}.ts src/node/doctor src/net/swarm/prober.ts src/cli/init/cert-command.ts
+// @covers src/node/{reload,spec}.ts src/node/config/{reload,certificate-problems}.ts src/node/doctor src/net/swarm/prober.ts src/cli/cert
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -83,7 +83,7 @@ it(
     )
     await site.copy('prod', [1, 2])
     await site.sh(`sed -i '/advertise/s/11.0.8.2/11.0.1.2/' n1.yaml; ip link set wan mtu 1150`, 1)
-    await site.sh("echo 'limits: { keepRevisions: 5000 }' >>n2.yaml", 2)
+    await site.sh("sed -i 's/keepRevisions: .*/keepRevisions: 5000/' n2.yaml", 2)
     await site.start(1, 2)
     await site.sh("sed -i 's/11.0.9.2/11.0.2.2/' n1.yaml", 1)
     site.node(1).kill('SIGHUP')
@@ -100,7 +100,7 @@ it(
     await site.until('plasma status', /2 of 2 voters healthy/, 1)
     const fixed = await site.sh('plasma doctor', 1)
     assert.doesNotMatch(fixed, /"cause": "(mtu|certificate)"/)
-    assert.match(fixed, /limits.keepRevisions is 5000 there, but 0/)
+    assert.match(fixed, /limits.keepRevisions is 5000 there, but 500000/)
 
     const key = (await site.sh('plasma iam bootstrap ada', 1)).trim()
     await site.until(

@@ -35,6 +35,9 @@ const EXEMPT = [
   "hash('sha256', importMap",
   // S3's checksum of a part.
   "createHash('md5')",
+  // A backup's bytes, while the node that has written them reads them back.
+  "const written = createHash('sha256')",
+  "const stored = createHash('sha256')",
   // gRPC's framing.
   'frame.writeUInt8(0)',
   'frame.writeUInt32BE(message.length, 1)',
@@ -46,6 +49,8 @@ const EXEMPT = [
   'writeAtomically(file, Buffer.from(sealed)',
   // The name of the cluster, as plain text.
   'writeAtomically(file, cluster.name)',
+  // The IDs of revoked certificates, one on each line.
+  'writeAtomically(file, `${[...revoked]',
   // Between a node and its own actor processes.
   'writeUInt16BE(MAGIC,',
   'writeUInt16BE(isBatch',

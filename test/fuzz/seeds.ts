@@ -279,6 +279,12 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
         .invite.id,
     }),
   }),
+  'plasma.v1.Membership/RevokeCertificate': audited({
+    request: (_, n) => ({ id: n.toString(16).padStart(16, '0'), holder: 'user/ada' }),
+  }),
+  'plasma.v1.Membership/ListRevokedCertificates': audited({}),
+  'plasma.v1.Membership/GetClusterDiagnostics': [{}],
+  'plasma.v1.Membership/GetNodeDiagnostics': [{ request: () => ({ node: 'n1' }) }],
   'plasma.v1.Membership/GetUpgradeStatus': audited({}),
   'plasma.v1.Membership/FinalizeUpgrade': audited({}),
   'plasma.v1.Membership/ListInvites': audited({}),

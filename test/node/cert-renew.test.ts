@@ -4,6 +4,7 @@
  */
 
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import {
   appendFileSync,
   copyFileSync,
@@ -17,7 +18,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { Command } from 'commander'
-import { defineCommand } from '../../src/cli/init/cert-command.ts'
+import { defineCommand } from '../../src/cli/cert/command.ts'
 import { Authority, newCertificates } from '../../src/cli/init/certificates.ts'
 import { writeNewFiles } from '../../src/cli/init/write-files.ts'
 
@@ -68,3 +69,15 @@ for (const [holder, names] of [
     assert.equal(readFileSync(join(returned, 'forged.crt'), 'utf8'), cert)
   })
 }
+
+test('a certificate does not outlast its CA, and an expired CA issues none', async (t) => {
+  const { returned, renew } = await setUp(t)
+  t.mock.method(console, 'error', () => {})
+  const caEndMs = new X509Certificate(readFileSync(join(returned, 'ca.crt'))).validToDate.getTime()
+  t.mock.timers.enable({ apis: ['Date'], now: caEndMs - 10 * 86_400_000 })
+  for (const name of ['client.crt', 'n1.crt'])
+    assert.ok(Date.parse((await renew(name)).split(' ').at(-1) ?? '') <= caEndMs)
+  t.mock.timers.setTime(caEndMs + 86_400_000)
+  for (const name of ['client.crt', 'n1.crt'])
+    await assert.rejects(renew(name), /cannot issue a valid certificate.*replace that CA/)
+})

@@ -4,7 +4,13 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import type { Log } from '../../src/base/ports.ts'
+import {
+  Authority,
+  type CertificateWithKey,
+  issueNodeCertificate,
+} from '../../src/cli/init/certificates.ts'
 import { CertificateWatcher, readTlsIdentity } from '../../src/node/certificates.ts'
+import { certificateProblems } from '../../src/node/config/certificate-problems.ts'
 import { NodeError } from '../../src/node/error.ts'
 import type { TlsIdentity } from '../../src/rpc/tls.ts'
 import { TestCertificates } from '../support/certificates.ts'
@@ -82,6 +88,46 @@ describe('the certificates of a node', () => {
     await write(100)
     certificates.reload()
     assert.equal(renewed.length, 1)
+  })
+
+  it('stay in use if clients would reject the new ones', async (t) => {
+    const issuer = await authority.authority.issueNodeAuthority('node CA', 100)
+    const chained = await issueNodeCertificate(issuer, 'n1', [], 100)
+    const use = ({ cert, key }: CertificateWithKey): void => {
+      tls = { cert: authority.file('n1.crt', cert), key: authority.file('n1.key', key) }
+    }
+    use(chained)
+    const { certificates, renewed } = watch(t)
+    const refusalOf = (files: CertificateWithKey): string => {
+      use(files)
+      certificates.reload()
+      return [...certificates.findings('n1', () => 0)].map(({ text }) => text).join()
+    }
+    const cert = chained.cert.replace(issuer.cert, '')
+    assert.match(refusalOf({ ...chained, cert }), /keeps its old .* lacks its intermediate/)
+    assert.match(refusalOf(await authority.server(-0.01)), /keeps its old .* has expired/)
+    assert.deepEqual(renewed, [])
+    assert.equal(refusalOf(await authority.server(100)), '')
+    assert.equal(renewed.length, 1)
+  })
+
+  it('have the problems of their whole chain', async () => {
+    const root = await Authority.create('root', 1000)
+    const problemsOf = async (days: number, ca: string, keepsIssuer = true) => {
+      const issuer = await root.issueNodeAuthority('node CA', days)
+      const { cert } = await issueNodeCertificate(issuer, 'n1', [], 100)
+      const facts = { cert: keepsIssuer ? cert : cert.replace(issuer.cert, ''), ca, hosts: [] }
+      return certificateProblems(facts, Date.now())
+        .map(({ message, fix }) => `${message}; ${fix}`)
+        .join()
+    }
+    const ca = root.issued.cert
+    assert.equal(await problemsOf(100, ca), '')
+    assert.match(await problemsOf(-0.01, ca), /^certificate has expired.*replace that CA/)
+    assert.match(await problemsOf(100, ca, false), /does not lead to a known CA/)
+    const namesake = await Authority.create('root', 1000)
+    assert.match(await problemsOf(100, namesake.issued.cert), /does not lead to a known CA/)
+    assert.match(await problemsOf(100, ca + authority.ca), /^certificate of a CA expires soon/)
   })
 
   it('are reloaded periodically', async (t) => {

@@ -66,7 +66,7 @@ it("a node's findings say why Chainfire rejects writes", (t) => {
     spec: { sync: true, tree: { node: nodeName('b'), limits: GROUP_LIMITS } },
     external: { send, nowMs: () => 0 },
     disk: () => ({ levelZeroFiles: 0 }),
-    ...{ ofServices: () => [], certificateProblems: () => [], backupAge: () => undefined },
+    ofParts: () => [],
     shardReports: async () => [],
   })
   t.after(() => findings.close())

@@ -78,6 +78,8 @@ const SINGLE_NODE = {
   maxStalenessMs: 5_000,
 }
 
+const storesOn = (records: RecordStore) => ({ records, invites: new InviteStore(records) })
+
 export const MEMBERSHIP: Membership = {
   ...SINGLE_NODE,
   external: UNREACHABLE_CALLER,
@@ -88,7 +90,7 @@ export const MEMBERSHIP: Membership = {
   stores: undefined,
   audit: undefined,
   autoCompaction: () => false,
-  invites: new InviteStore(new RecordStore(UNREACHABLE_CALLER, SINGLE_NODE)),
+  ...storesOn(new RecordStore(UNREACHABLE_CALLER, SINGLE_NODE)),
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   wallMs: Date.now,
   ticketContacts: () => ({ keys: [], addresses: ['127.0.0.1:24791'], warnings: [] }),
@@ -102,7 +104,7 @@ export const membershipOf = (cluster: InlineCluster, node: NodeName): Membership
   timeoutMs: 8_000,
   roster: () => cluster.roster(node),
   memberId: memberIdOf(cluster.roster(node), node),
-  invites: new InviteStore(
+  ...storesOn(
     new RecordStore(cluster.node(node).external(1), {
       node,
       roster: () => cluster.roster(node),

@@ -55,7 +55,7 @@ export interface JoinOptions {
 /** Halves the election timeout. For idle clusters: under load, it causes elections. */
 export const SHORT_TICKS = 'raft.tickMs=50'
 
-const SECRET = 'a secret of the tests'
+export const SECRET = 'a secret of the tests'
 const COMMAND_MS = 60_000
 
 export class TestCluster {

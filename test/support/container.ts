@@ -34,7 +34,7 @@ export function createVolume(parent: string): string {
 }
 
 export interface ContainerOptions {
-  /** A directory in which the Dockerfile's commands have run. Default: the program under test. */
+  /** The root directory of a built image. Default: the program under test. */
   readonly image?: string
   readonly entrypoint?: readonly string[]
   readonly args?: readonly string[]
@@ -117,6 +117,11 @@ export async function createAdministrator(containers: readonly Container[]): Pro
   return assert.fail(errors.join(''))
 }
 
+/** The command of the image's health check. */
+export const HEALTH_CHECK: readonly string[] = JSON.parse(
+  `${instructions('HEALTHCHECK')}`.replace(/.* CMD /, ''),
+)
+
 const listOf = (name: string): string[] => JSON.parse(`${instructions(name)}`)
 
 /** The options of bwrap that build the file system. */
@@ -125,14 +130,14 @@ function rootOf({ image, mounts }: ContainerOptions): string[] {
     ...['/etc', '/var', '/var/lib'].flatMap((path) => ['--dir', path]),
     ...['/usr', '/bin', '/lib', '/lib64', '/sys'].flatMap((path) => ['--ro-bind-try', path, path]),
     ...['--proc', '/proc', '--dev', '/dev', '--tmpfs', '/usr/local', '--dir', '/usr/local/bin'],
-    ...['--ro-bind', process.execPath, '/usr/local/bin/node'],
   ]
-  const installed = image && join(image, 'usr/local/lib/node_modules/plasma-cluster')
-  const program = [
-    ...parentsOf(ROOT).flatMap((path) => ['--dir', path]),
-    ...['--ro-bind', installed ?? ROOT, ROOT],
-    ...['--symlink', installed ? join(ROOT, 'bin/plasma.js') : PLASMA, '/usr/local/bin/plasma'],
-  ]
+  const program = image
+    ? ['/opt', '/usr/local/bin'].flatMap((path) => ['--ro-bind', join(image, path), path])
+    : [
+        ...['--ro-bind', process.execPath, '/usr/local/bin/node'],
+        ...parentsOf(ROOT).flatMap((path) => ['--dir', path]),
+        ...['--ro-bind', ROOT, ROOT, '--symlink', PLASMA, '/usr/local/bin/plasma'],
+      ]
   const config = image ? join(image, 'etc/plasma') : join(CONTRIB, 'docker')
   const volumes = Object.entries({ '/etc/plasma': config, ...mounts }).flatMap(([path, source]) => [
     path.startsWith('/etc/') ? '--ro-bind' : '--bind',

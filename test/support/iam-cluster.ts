@@ -48,10 +48,14 @@ export async function createFirstAdministrator({
     timeoutMs: 60_000,
   })
   if (code !== 0) throw new Error(stderr)
+  let revisions: readonly (number | undefined)[] = []
   await until(
     30_000,
-    () => 'not all threads have the same policy',
-    async () => new Set(await revisionsOf(cluster)).size === 1,
+    () => `the threads have the policy's revisions ${JSON.stringify(revisions)}`,
+    async () => {
+      revisions = await revisionsOf(cluster)
+      return new Set(revisions).size === 1
+    },
   )
   cluster.token = stdout.trim()
   return cluster.token

@@ -21,6 +21,7 @@ interface Variable {
   readonly name: string
   readonly value?: string
   readonly valueFrom?: {
+    readonly fieldRef?: { readonly fieldPath: string }
     readonly configMapKeyRef?: KeyReference
     readonly secretKeyRef?: KeyReference
   }
@@ -31,7 +32,7 @@ export interface Probe {
 }
 
 export interface Pod {
-  readonly metadata: { readonly name: string }
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> }
   readonly spec: {
     readonly hostname: string
     readonly subdomain: string
@@ -112,11 +113,31 @@ export class Kubernetes {
     )
   }
 
+  /** Like the scheduler, puts a pod on a new machine in a zone. Returns the pod as it then is. */
+  async schedule({ metadata: { name } }: Pod, zone: string): Promise<Pod> {
+    const labels = { 'topology.kubernetes.io/zone': zone }
+    const machine = { kind: 'Node', metadata: { name: `for-${name}`, labels } }
+    const binding = {
+      kind: 'Binding',
+      metadata: { name },
+      target: { kind: 'Node', name: `for-${name}` },
+    }
+    const create = (flags: string, object: object) =>
+      this.ok(`kubectl create ${flags}`, JSON.stringify({ apiVersion: 'v1', ...object }))
+    await create('-f -', machine)
+    // The API server copies the machine's labels only for this subresource.
+    await create(`--raw /api/v1/namespaces/default/pods/${name}/binding -f -`, binding)
+    return JSON.parse(await this.ok(`kubectl get pod ${name} -o json`))
+  }
+
   async containerOf({ metadata, spec }: Pod): Promise<ContainerOptions> {
     const [{ args, env: variables, volumeMounts }] = spec.containers
     const data = await this.data()
     const env: Record<string, string> = {}
-    for (const { name, value: given = metadata.name, valueFrom = {} } of variables) {
+    for (const { name, value: literal, valueFrom = {} } of variables) {
+      const label = /labels\['(.*)'\]/.exec(valueFrom.fieldRef?.fieldPath ?? '')?.[1]
+      const given =
+        literal ?? (label === undefined ? metadata.name : (metadata.labels[label] ?? ''))
       const source = valueFrom.configMapKeyRef ?? valueFrom.secretKeyRef
       const kind = valueFrom.secretKeyRef ? 'Secret' : 'ConfigMap'
       const value = source ? data.get(`${kind}/${source.name}`)?.[source.key] : given
@@ -169,6 +190,8 @@ current-context: a`,
       '--bind-address=127.0.0.1',
       '--advertise-address=127.0.0.1',
       '--endpoint-reconciler-type=none',
+      // It is on by default from Kubernetes 1.35.
+      '--feature-gates=PodTopologyLabelsAdmission=true',
     ])
     this.#children.push(server)
     const isReady = async () => (await this.run('kubectl get --raw /readyz')).code === 0

@@ -1,16 +1,17 @@
 /**
  * A root shell on a host of the lab, for the commands of the guides. The shell is process 1 of a
- * PID namespace, so everything on the machine ends with it. /etc and /var/lib are moved into a
- * directory of the machine.
+ * PID namespace, so everything on the machine ends with it. The machine has its own users and its
+ * own copies of the directories that an installation changes. It has no Node.js, and no way to a
+ * registry.
  */
 
-import { mkdirSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { join } from 'node:path'
+import { execFileSync } from 'node:child_process'
+import { copyFileSync, linkSync, mkdirSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import type { Child } from './child.ts'
 import type { LabHost } from './lab.ts'
-import { PLASMA } from './program.ts'
 
+const OWN_DIRECTORIES = ['/etc', '/opt', '/usr/local', '/var/lib', '/root']
 const TIMEOUT_MS = 90_000
 
 export class Machine {
@@ -19,13 +20,21 @@ export class Machine {
   #shell: Child
   #commands = 0
 
-  constructor(host: LabHost, root: string) {
+  /** The machine's files are under `root`, and its home directory has a link to `archive`. */
+  constructor(host: LabHost, root: string, archive: string) {
     this.host = host
     this.#root = root
-    for (const path of ['bin', 'work', 'etc/systemd/system']) {
-      mkdirSync(join(root, path), { recursive: true })
-    }
+    for (const path of [...OWN_DIRECTORIES, '/usr/local/sbin'])
+      mkdirSync(this.path(path), { recursive: true })
+    execFileSync('cp', ['-a', '/etc/.', this.path('/etc')])
+    copyFileSync(join(import.meta.dirname, 'systemctl.sh'), this.path('/usr/local/sbin/systemctl'))
+    linkSync(archive, this.path(`/root/${basename(archive)}`))
     this.#shell = this.#boot()
+  }
+
+  /** Returns where a path of the machine is outside it. */
+  path(inside: string): string {
+    return join(this.#root, inside)
   }
 
   /**
@@ -36,8 +45,7 @@ export class Machine {
     const shell = this.#shell
     const first = shell.lines.length
     const marker = `finished ${++this.#commands}`
-    const moved = commands.replaceAll(/\/(etc|var\/lib)\//g, `${this.#root}$&`)
-    shell.process.stdin?.write(`{ ${moved}\n} </dev/null 2>&1; echo; echo ${marker}\n`)
+    shell.process.stdin?.write(`{ ${commands}\n} </dev/null 2>&1; echo; echo ${marker}\n`)
     await shell.waitForLine(new RegExp(`^${marker}$`), TIMEOUT_MS)
     return shell.lines.slice(first, -1).join('\n').trim()
   }
@@ -57,26 +65,27 @@ export class Machine {
   }
 
   #boot(): Child {
-    const shell = this.host.spawn(
-      'unshare',
-      ['--pid', '--mount-proc', '--kill-child', 'bash', '-e'],
-      {
-        cwd: join(this.#root, 'work'),
-        env: {
-          HOME: this.#root,
-          PATH: `${this.#root}/bin:${process.env.PATH}`,
-          XDG_CONFIG_HOME: this.#root,
-          XDG_CACHE_HOME: process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'),
-          NO_COLOR: '1',
-          no_proxy: '*',
-          PLASMA_SHARDS: '0',
-          TEST_NODE: process.execPath,
-          TEST_PLASMA: PLASMA,
-        },
-      },
-    )
+    const env = {
+      HOME: '/root',
+      PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin',
+      NO_COLOR: '1',
+      no_proxy: '*',
+    }
+    const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
+    const namespaces = ['--pid', '--mount-proc', '--kill-child']
+    const shell = this.host.spawn('unshare', [
+      ...namespaces,
+      'env',
+      '-i',
+      ...variables,
+      'bash',
+      '-e',
+    ])
     shell.process.stdin?.on('error', () => {})
-    shell.process.stdin?.write(`source '${join(import.meta.dirname, 'machine-tools.sh')}'\n`)
+    shell.process.stdin?.write(`cd '${this.#root}'
+      for path in ${OWN_DIRECTORIES.join(' ')}; do mount --no-canonicalize --bind ".$path" $path; done
+      if [ -e /usr/bin/node ]; then mount --bind /dev/null /usr/bin/node; fi
+      cd; rm -f *.pid\n`)
     return shell
   }
 }

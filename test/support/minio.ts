@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Authority } from '../../src/cli/init/certificates.ts'
 import { Child } from './child.ts'
 import type { LabHost } from './lab.ts'
 
@@ -23,6 +24,7 @@ export function accessKeyIn(directory: string) {
   return { accessKeyId: ACCESS_KEY, secretAccessKeyFile }
 }
 
+/** With a certificate and its key in `DIRECTORY-certs`, it serves HTTPS. */
 export async function startMinio(
   directory: string,
   address: string,
@@ -39,4 +41,14 @@ export async function startMinio(
   const server = host?.spawn('minio', args, { env }) ?? new Child('minio', args, { env })
   await server.waitForLine(/API: http/, 60_000)
   return server
+}
+
+/** Makes the server of `directory` use TLS once it starts, and returns its private CA in PEM. */
+export async function certifyMinio(directory: string, host: string): Promise<string> {
+  const authority = await Authority.create('the CA of the object store', 1)
+  const { cert, key } = await authority.issue({ name: 's3', hosts: [host], days: 1 })
+  mkdirSync(`${directory}-certs`)
+  writeFileSync(`${directory}-certs/public.crt`, cert)
+  writeFileSync(`${directory}-certs/private.key`, key)
+  return authority.issued.cert
 }

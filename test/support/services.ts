@@ -2,6 +2,7 @@
 
 import { services } from '../../services.ts'
 import type { NamedGroup } from '../../src/actors/chainfire/system/names.ts'
+import { defineDiagnostics } from '../../src/actors/diagnostics/actor.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import type { AuditedNodeOptions } from '../../src/actors/iam/audit/options.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/iam/audit/options.ts'
@@ -56,5 +57,5 @@ export function builtInActors(services: readonly ServiceActors[] = DURABLE_STACK
     {},
     services,
   )
-  return [...actors, ...PORTS]
+  return [...actors, defineDiagnostics(() => undefined), ...PORTS]
 }

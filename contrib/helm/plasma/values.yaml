@@ -3,8 +3,15 @@
 # Required. An image that was built from contrib/docker/Dockerfile.
 image: ""
 
-# 1, 3, 5, 7 or 9. It cannot be changed later.
+# 1, 3, 5, 7 or 9. The pods that you add later need tickets in the Secret RELEASE-tickets.
 replicas: 3
+
+# The value of replicas with which the cluster was created. Helm looks it up, but "helm template" and Argo CD cannot,
+# so with those, set it before you change replicas.
+initialReplicas: null
+
+# To lower replicas, first remove the last pods with "plasma member remove", and then set this to the old value.
+shrinkFrom: null
 
 # For how long a pod that is told to stop first waits until the cluster can do without it (plasma ok-to-stop).
 okToStopSeconds: 120
@@ -53,7 +60,7 @@ storage:
 
 backups:
   # The name of a PersistentVolumeClaim that all pods can write at once, on other disks than their data.
-  # Each node then saves its backups there, as often as config.backup says.
+  # The nodes then save backups there, as often as config.backup says.
   claim: ""
   # The name of a file on that claim. A Job then restores it to the first pod's volume, and no node runs until this is empty again.
   restore: ""

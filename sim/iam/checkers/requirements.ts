@@ -151,6 +151,9 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     CreateInvite: system('cluster:invite:create'),
     ListInvites: system('cluster:invite:list'),
     RevokeInvite: system('cluster:invite:revoke'),
+    'GetClusterDiagnostics GetNodeDiagnostics': system('cluster:diagnostics:create'),
+    RevokeCertificate: system('cluster:certificate:revoke'),
+    ListRevokedCertificates: system('cluster:certificate:list'),
   },
   'plasma.v1.Import': { Step: system('cluster:import:write') },
   'etcdserverpb.Maintenance': {

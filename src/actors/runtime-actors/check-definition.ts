@@ -16,6 +16,7 @@ export const BUILT_IN_KINDS = [
   ...[
     'external',
     'failure-detector',
+    'node-diagnostics',
     'node-health-monitor',
     'snapshot-limiter',
     'members-follower',

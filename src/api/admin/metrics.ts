@@ -252,7 +252,7 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_event_loop_lag_seconds: "The longest delay of a thread's event loop in each second.",
   plasma_event_loop_lag_max_seconds: "The longest delay of a thread's event loop since it started.",
   plasma_backup_age_seconds:
-    'Time since the start of the last good scheduled backup of this node; +Inf before the first.',
+    'Time since the start of the last good scheduled backup of the cluster; +Inf before the first.',
   plasma_backup_failures_total: 'Scheduled backups that failed.',
   plasma_batch_bytes: 'Size of a synced write batch in bytes.',
   plasma_batch_seconds: 'Time until a write batch is durable.',

@@ -28,6 +28,7 @@ export interface MembershipDeps {
   /** Whether this node compacts Chainfire's history when it leads. */
   autoCompaction(): boolean
   readonly invites: InviteStore
+  readonly records: Pick<RecordStore, 'read' | 'change'>
   /**
    * For the secrets of tickets. The simulator replaces it and `wallMs`, so that a seed determines
    * its run.
@@ -35,6 +36,10 @@ export interface MembershipDeps {
   readonly randomBytes: RandomBytes
   /** The date, in Unix milliseconds. */
   wallMs(): number
+  /** Returns the health of the whole cluster, without texts that may quote data. */
+  describeCluster?(): Promise<object>
+  /** Whether a certificate's ID is that of a CA that this node trusts, or has in its own chain. */
+  isAuthority?(id: string): boolean
   /** `given` are further addresses from the caller. Returns a message if one is invalid. */
   ticketContacts(roster: Roster, given: readonly string[]): TicketContacts | string
 }

@@ -161,7 +161,7 @@ export function planRevoke(
   return success({ value: revoked, write: replacing(invites, revoked) })
 }
 
-function errorOf({ reason, text }: Problem): MembershipError {
+export function errorOf({ reason, text }: Problem): MembershipError {
   if (reason === 'invalid' || reason === 'not-found') return { code: reason, message: text }
   return { code: reason === 'undetermined' ? 'timeout' : 'no-leader', message: text }
 }

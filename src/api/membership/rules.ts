@@ -17,6 +17,10 @@ export const MEMBERSHIP_RULES = rulesFor(MembershipDefinition, {
   createInvite: onSystem('cluster:invite:create'),
   listInvites: onSystem('cluster:invite:list'),
   revokeInvite: onSystem('cluster:invite:revoke'),
+  revokeCertificate: onSystem('cluster:certificate:revoke'),
+  listRevokedCertificates: onSystem('cluster:certificate:list'),
+  getClusterDiagnostics: onSystem('cluster:diagnostics:create'),
+  getNodeDiagnostics: onSystem('cluster:diagnostics:create'),
   getUpgradeStatus: onSystem('chainfire:member:read'),
   finalizeUpgrade: writeMembers,
 })

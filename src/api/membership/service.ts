@@ -15,8 +15,10 @@ import { type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import { type ClusterHealth, clusterHealth } from './cluster-report.ts'
 import type { MembershipDeps } from './deps.ts'
+import { diagnosticsHandlers } from './diagnostics.ts'
 import { inviteHandlers } from './invite-handlers.ts'
 import { type AdminCall, changeMembers, clientUrlsOf, findMember } from './members.ts'
+import { revocationHandlers } from './revocations.ts'
 import { NO_QUORUM, type Progress, readProgress, refusal, statusOf } from './roster-client.ts'
 import { upgradeHandlers } from './upgrade-handlers.ts'
 
@@ -25,7 +27,12 @@ const MAX_NAME_LENGTH = 64
 const LIST_TIMEOUT_MS = 2_000
 
 export const membershipService = (deps: MembershipDeps): readonly Method[] =>
-  service(MembershipDefinition, { ...membershipHandlers(deps), ...upgradeHandlers(deps) })
+  service(MembershipDefinition, {
+    ...membershipHandlers(deps),
+    ...upgradeHandlers(deps),
+    ...revocationHandlers(deps),
+    ...diagnosticsHandlers(deps),
+  })
 
 /** A program with a node of runtime actors calls these directly. */
 export function membershipHandlers(deps: MembershipDeps) {

@@ -7,8 +7,9 @@ import { type Command, Option } from 'commander'
 import type { ClientTls } from '../../client/endpoints.ts'
 import type { UserCredentials } from '../../client/password-login.ts'
 import type { NodeConfig } from '../../node/config/format.ts'
-import { certificatesIn, readTlsFiles } from '../../node/config/tls-files.ts'
+import { readTlsFiles } from '../../node/config/tls-files.ts'
 import { NodeError } from '../../node/error.ts'
+import { certificatesIn } from '../../rpc/certificate-chain.ts'
 import { askPassword } from '../prompt.ts'
 
 export type Credentials = Pick<

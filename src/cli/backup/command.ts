@@ -17,14 +17,13 @@ import {
   saveBackupFile,
 } from '../../node/backup/file.ts'
 import { NodeError } from '../../node/error.ts'
-import { readFlagFile } from '../auth/credentials.ts'
 import { secondsOption } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, formatSize, printNotice } from '../output.ts'
 import { barOf } from '../progress.ts'
 import { type ClusterFlags, type Session, withAdminSession, withClusterFlags } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
-import { addStorageCommands, CONFIG_FLAG, s3ConfigAt } from './storage.ts'
+import { addStorageCommands, CONFIG_FLAG, readIdentity, s3ConfigAt } from './storage.ts'
 import { formatSummary } from './summary.ts'
 
 interface BackupFlags extends ClusterFlags {
@@ -54,10 +53,15 @@ export function defineCommand(backup: Command): void {
     .description('Check a backup file without a cluster, and print what it contains')
     .argument('<file>', 'the backup, its s3:// URL, or - for the standard input')
     .option(...CONFIG_FLAG)
-    .option('--identity <file>', 'the private key of an encrypted backup')
+    .option(
+      '--identity <file>',
+      'the private key of an encrypted backup, or - for the standard input',
+    )
     .option('--json', 'print JSON, which is the default for a pipe')
     .action(async (file: string, { config, identity }) => {
-      const access = { s3: await s3ConfigAt(config), keyFile: readFlagFile('--identity', identity) }
+      if (file === '-' && identity === '-')
+        throw new NodeError('the standard input can have either the backup or its key; name a file')
+      const access = { s3: await s3ConfigAt(config), keyFile: await readIdentity(identity) }
       const json = backup.opts().json === true || !process.stdout.isTTY
       report(console.log, file, await readBackupFile(file, undefined, undefined, access), json)
     })

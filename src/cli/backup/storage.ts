@@ -4,11 +4,13 @@
  */
 
 import { writeFileSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
 import type { Command } from 'commander'
 import { generateKeyPair } from '../../node/backup/encryption.ts'
 import { fileError, isObjectUrl } from '../../node/backup/file.ts'
 import type { S3Config } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
+import { readFlagFile } from '../auth/credentials.ts'
 import { programFormat } from '../config-format.ts'
 import { formatSize, outputOf, printNotice } from '../output.ts'
 
@@ -26,10 +28,16 @@ export async function s3ConfigAt(path: string | undefined): Promise<S3Config | u
   )
   if (s3 === undefined)
     throw new NodeError(
-      `${path} has no section backup.s3; name the config of the node that takes the backups`,
+      `${path} has no section backup.s3; name a config that has one, or list the files of backup.directory with ls`,
     )
   return s3
 }
+
+/**
+ * Reads the key of `--identity`. On the standard input, it need not be saved on a node's machine.
+ */
+export const readIdentity = async (file: string | undefined): Promise<string | undefined> =>
+  file === '-' ? text(process.stdin) : readFlagFile('--identity', file)
 
 export function addStorageCommands(backup: Command): void {
   backup

@@ -3,14 +3,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import colors from 'picocolors'
+import { connect } from '../../client/connect.ts'
 import {
   type FlareClient,
   FlareError,
   type RecoverResponse,
   type RecoveryRange,
 } from '../../client/flaredb/index.ts'
-import { EXIT, field, type Output } from '../output.ts'
+import { NodeError } from '../../node/error.ts'
+import type { ConnectionFlags } from '../flags.ts'
+import { EXIT, field, type Output, printNotice } from '../output.ts'
 import { confirm } from '../prompt.ts'
+import { connectOptionsOf } from '../session.ts'
 import { type Session, withSession } from './run.ts'
 
 const POLL_INTERVAL_MS = 500
@@ -27,6 +31,7 @@ export function addRecoverCommand(flare: Command): void {
     .argument('[stores...]', 'the stores that are permanently lost')
     .option('--dry-run', 'only list the regions and key ranges that are affected')
     .option('--recreate', 'put key ranges without any replica back into service, empty')
+    .option('--pause-effects', 'begin no effect until plasma effect resume')
     .option('--yes', 'do not ask for confirmation')
     .action(withSession(recover))
 }
@@ -39,7 +44,8 @@ async function recover({ db, out, options }: Session, ...args: unknown[]) {
   const hasWork =
     stores.length > 0 || before.recoverableCount > 0n || (recreate && before.lostCount > 0n)
   if (options.dryRun || !hasWork) return report(out, before)
-  if (!options.yes) await confirm(questionOf(stores, before, recreate))
+  if (!options.yes) await confirm(questionOf(stores, before, options))
+  if (options.pauseEffects) await pauseEffects(options)
   await retry(() => db.admin.recover(stores, { force: true, recreate }))
   for (let polls = 0; polls < MAX_POLLS; polls++) {
     await sleep(POLL_INTERVAL_MS)
@@ -50,13 +56,35 @@ async function recover({ db, out, options }: Session, ...args: unknown[]) {
   return EXIT.unavailable
 }
 
-function questionOf(stores: readonly string[], damage: RecoverResponse, recreate: boolean): string {
+/** The pause is in the system group, so it needs none of the regions that are to be recovered. */
+async function pauseEffects(options: Session['options']): Promise<void> {
+  const client = connect(await connectOptionsOf(options as unknown as ConnectionFlags))
+  try {
+    await client.actors.pause({ scope: 'all', name: '' })
+  } catch (error) {
+    throw new NodeError(
+      `nothing was recovered, because the effects could not be paused: ${(error as Error).message}`,
+    )
+  } finally {
+    client.close()
+  }
+  printNotice('effects are paused; run plasma effect resume --all when you are ready')
+}
+
+function questionOf(
+  stores: readonly string[],
+  damage: RecoverResponse,
+  { recreate, pauseEffects }: Session['options'],
+): string {
   const { recoverableCount, lostCount } = damage
   return [
     stores.length > 0 && `The data on ${stores.join(', ')} is given up.`,
     recoverableCount > 0n &&
       'Writes that did not reach a surviving replica are lost, even acknowledged ones.',
-    recreate && lostCount > 0n && 'The key ranges without a replica become empty.',
+    recoverableCount > 0n &&
+      !pauseEffects &&
+      'Actors and workflows may then repeat effects, or begin those of runs that were cancelled, unless you pass --pause-effects.',
+    recreate === true && lostCount > 0n && 'The key ranges without a replica become empty.',
   ]
     .filter((sentence) => sentence !== false)
     .join('\n')

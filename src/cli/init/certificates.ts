@@ -79,9 +79,14 @@ export class Authority {
     this.#key = key
   }
 
-  static async create(name: string, days: number): Promise<Authority> {
+  static async create(
+    name: string,
+    days: number,
+    organizations: readonly string[] = [],
+  ): Promise<Authority> {
     const keys = await newKeys()
-    const certificate = await unsignedCertificate({ name, hosts: [], days }, keys.publicKey)
+    const request = { name, organizations, hosts: [], days }
+    const certificate = await unsignedCertificate(request, keys.publicKey)
     certificate.issuer = certificate.subject
     certificate.extensions = [
       extension(OID.basicConstraints, true, new BasicConstraints({ cA: true }).toSchema()),
@@ -104,12 +109,16 @@ export class Authority {
    * Issues an intermediate CA for the certificates of nodes. Every node has its key, so it must not
    * be able to name an IAM principal: its name constraints allow no URI, and thus no SPIFFE ID.
    */
-  async issueNodeAuthority(name: string, days: number): Promise<CertificateWithKey> {
+  async issueNodeAuthority(
+    name: string,
+    days: number,
+    organizations: readonly string[] = [],
+  ): Promise<CertificateWithKey> {
     // X.509 has no pattern for all URIs, so the only permitted host is also excluded.
     const none = [new GeneralSubtree({ base: new GeneralName({ type: 6, value: 'none.invalid' }) })]
     const names = new NameConstraints({ permittedSubtrees: none, excludedSubtrees: none })
     const constraints = new BasicConstraints({ cA: true, pathLenConstraint: 0 })
-    return this.#sign({ name, hosts: [], days }, [
+    return this.#sign({ name, organizations, hosts: [], days }, [
       extension(OID.basicConstraints, true, constraints.toSchema()),
       keyUsage(SIGN_CERTIFICATES),
       extension(OID.nameConstraints, true, names.toSchema()),
@@ -306,6 +315,19 @@ export const pairFiles = (
 ]
 
 /**
+ * Generates a cluster's CA and its node CA. The `mark` of a successor makes their names differ from
+ * the old ones, because some TLS libraries find a certificate's CA by its name alone.
+ */
+export async function newAuthorities(cluster: string, mark?: string) {
+  const marks = mark === undefined ? [] : [mark]
+  const root = await Authority.create(`${cluster} CA`, AUTHORITY_DAYS, marks)
+  return {
+    root,
+    nodeCa: await root.issueNodeAuthority(`${cluster} node CA`, AUTHORITY_DAYS, marks),
+  }
+}
+
+/**
  * Generates a CA, the node CA, a certificate for each node, and one for a client. The client's goes
  * into `directory`.
  */
@@ -313,8 +335,7 @@ export async function newCertificates(
   directory: string,
   { nodes, cluster, caKey }: CertifiedCluster,
 ): Promise<NewFile[]> {
-  const authority = await Authority.create(`${cluster} CA`, AUTHORITY_DAYS)
-  const issuer = await authority.issueNodeAuthority(`${cluster} node CA`, AUTHORITY_DAYS)
+  const { root: authority, nodeCa: issuer } = await newAuthorities(cluster)
   const days = CERTIFICATE_DAYS
   const files: NewFile[] = []
   for (const each of new Set([directory, ...nodes.map((node) => node.directory)])) {

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import type { ConfigFormat } from '../../node/config/format.ts'
-import { checkConfig } from '../../node/config/load.ts'
+import { checkConfig, withSets } from '../../node/config/load.ts'
 import { ConfigError } from '../../node/config/problem.ts'
 import { NodeError } from '../../node/error.ts'
 import { loadConfigFormat, type ServiceList } from '../../node/service.ts'
@@ -26,6 +26,8 @@ export interface InitOptions extends LayoutOptions {
   readonly caKey?: string
   /** Comma-separated applications whose actors the nodes load. */
   readonly apps?: string
+  /** `key=value` pairs that all configs get. */
+  readonly set?: readonly string[]
 }
 
 /** The certificate directory, relative to the config files. */
@@ -41,12 +43,12 @@ export async function initCluster(
   if (caKey !== undefined && !tls) throw new NodeError('--ca-key needs --tls')
   const layout = layoutOf(options)
   const secret = randomBytes(24).toString('base64url')
+  const format = await loadConfigFormat(services)
   const configs = layout.nodes.map((node) => ({
     path: join(directory, node.folder, `${node.name}.yaml`),
-    text: configText(node, layout, options, secret) + actorsText(options),
+    text: withSets(format, configText(node, layout, options, secret), options.set ?? []),
     secret: true,
   }))
-  const format = await loadConfigFormat(services)
   for (const { text } of configs) validateConfig(format, text)
   const files = [...configs, ...(tls ? await certificatesOf(directory, layout, options) : [])]
   if (new Set(files.map(({ path }) => resolve(path))).size < files.length) {
@@ -111,6 +113,7 @@ function configText(
   const dhtText =
     dht === undefined ? '' : `\n  dht: ${dht === 'public' ? dht : quotedList(splitList(dht))}`
   const zoneText = zone === undefined ? '' : `flare:\n  labels: ${quotedList([`zone=${zone}`])}\n`
+  const actors = actorsText(options)
   return `# Node ${name} of the cluster ${cluster}. \`plasma config schema\` describes every key.
 cluster:
   name: ${cluster}
@@ -126,7 +129,7 @@ links:
   bootstrap: ${quotedList(bootstrap)}${dhtText}${options.tcp ? '\n  tcp: true' : ''}
 access: ${access}
 shards: auto
-${zoneText}${tls ? tlsText(name) : ''}`
+${zoneText}${tls ? tlsText(name) : ''}${actors}${actors.includes(K8SHOST_COMPACTION) ? '' : COMPACTION}`
 }
 
 /** The sections of a config that load actors. Throws `NodeError`. */
@@ -138,10 +141,17 @@ export function actorsText({ apps: names }: Pick<InitOptions, 'apps'>): string {
   })
   const entries = new Set(apps.map(appActors))
   if (entries.size === 0) return ''
-  return `actors: [${[...entries].join(', ')}]\n${apps.includes('k8shost') ? COMPACTION : ''}`
+  return `actors: [${[...entries].join(', ')}]\n${apps.includes('k8shost') ? K8SHOST_COMPACTION : ''}`
 }
 
-const COMPACTION = `# The nodes compact Chainfire's history for the hosted control planes. Their idle watches must keep up.
+const COMPACTION = `# Chainfire keeps old values for an hour, or less if there are very many. Without these keys, its
+# history would grow until the quota stops all writes.
+limits:
+  keepSeconds: 3600
+  keepRevisions: 500000
+`
+
+const K8SHOST_COMPACTION = `# The nodes compact Chainfire's history for the hosted control planes. Their idle watches must keep up.
 limits:
   keepSeconds: 600
   watchProgressMs: 30000

@@ -1,7 +1,7 @@
 /** Writes the config file and the certificates of a node that has redeemed a ticket. */
 
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { isWildcard } from '../../base/ip.ts'
 import type { NodePorts } from '../../local/ports.ts'
 import {
@@ -15,6 +15,7 @@ import { checkConfig, formatConfig } from '../../node/config/load.ts'
 import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-directory.ts'
 import { syncDirectory } from '../../node/disk/start-history.ts'
 import type { Redeemed } from '../../node/join/redeem.ts'
+import { inheritedBackup } from '../../node/join/shared-backup.ts'
 import { PLACEHOLDER, sharedKeys } from '../../node/join/shared-config.ts'
 import { makeDirectory } from '../../node/os/directories.ts'
 
@@ -68,7 +69,10 @@ export interface JoinedNode extends Redeemed {
   readonly addresses: readonly string[]
 }
 
-/** The text of the node's config, and the certificate files that it names. Throws `ConfigError`. */
+/**
+ * The text of the node's config, and the files that it names, by their relative paths. Throws
+ * `ConfigError`.
+ */
 export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
   const { directory, ports, host, sets } = local
   const { name, welcome, address, addresses, observedHost } = node
@@ -78,7 +82,18 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
     host: host ?? (exposed ? anyHost : loopbackFor(anyHost)),
     port,
   })
-  const tls = await tlsOf(local, node)
+  const files = new Map<string, string>()
+  /**
+   * Nodes in one directory share the cluster's files, but a different file of that name is kept.
+   */
+  const addFile: AddFile = (path, text) => {
+    const existing = join(directory, path)
+    const isTaken = existsSync(existing) && readFileSync(existing, 'utf8') !== text
+    const free = isTaken ? join(dirname(path), `${name}.${basename(path)}`) : path
+    files.set(free, text)
+    return `./${free}`
+  }
+  const tls = await tlsOf(local, node, addFile)
   const values = {
     cluster: {},
     node: name,
@@ -90,7 +105,7 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
       port: ports.links,
       bootstrap: [...new Set([address ?? [], addresses].flat())],
     },
-    ...(tls && { tls: tls.section }),
+    ...(tls && { tls }),
   }
   // A newer version of Plasma may share keys that this one lacks.
   const { format } = local
@@ -98,8 +113,12 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
   const shared = welcome.config.flatMap(([key, value]) =>
     known.includes(key) ? `${key}=${value}` : [],
   )
+  const hasDirectory = sets.some((set) => set.startsWith('backup.directory='))
+  const isWanted = (key: string) =>
+    format.schemaAt(key.split('.')) !== undefined && !(hasDirectory && key.startsWith('backup.s3.'))
+  const backup = inheritedBackup(welcome.config, isWanted, addFile)
   const comment = `Node ${name} of the cluster ${welcome.cluster.name}. \`plasma config schema\` describes every key.`
-  const text = formatConfig(format, comment, values, [...shared, ...sets])
+  const text = formatConfig(format, comment, values, [...shared, ...backup, ...sets])
   const config = checkConfig({
     format,
     file: configPath(directory, name),
@@ -107,23 +126,20 @@ export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
     environment: {},
     sets: [],
   })
-  return { config, text, certificates: tls?.files ?? new Map<string, string>() }
+  return { config, text, files }
 }
 
-async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: JoinedNode) {
-  const { directory, certificate } = local
-  const files = new Map<string, string>()
-  if (welcome.tls === undefined) return certificate && { section: certificate, files }
-  /**
-   * Nodes in one directory share the cluster's files, but a different file of that name is kept.
-   */
-  const add = (file: string, text: string): string => {
-    const path = join(directory, CERTIFICATES, file)
-    const isTaken = existsSync(path) && readFileSync(path, 'utf8') !== text
-    const free = isTaken ? `${name}.${file}` : file
-    files.set(free, text)
-    return `./${CERTIFICATES}/${free}`
-  }
+/**
+ * Plans a file at a path relative to the config, and returns the path that the config must name.
+ */
+type AddFile = (path: string, text: string) => string
+
+/** Returns the config's section `tls`. */
+async function tlsOf(local: LocalSettings, node: JoinedNode, addFile: AddFile) {
+  const { name, welcome, observedHost } = node
+  const { certificate } = local
+  if (welcome.tls === undefined) return certificate
+  const add = (file: string, text: string): string => addFile(`${CERTIFICATES}/${file}`, text)
   const { ca, issuer } = welcome.tls
   const { hostsOfThisMachine, issueNodeCertificate, NODE_AUTHORITY } = await import(
     '../init/certificates.ts'
@@ -136,7 +152,7 @@ async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: Join
   const own = issuer && !certificate ? await issueNodeCertificate(issuer, name, hosts) : undefined
   // `ca.crt` is the CA's. No node name has an underscore.
   const stem = name === 'ca' ? 'ca_node' : name
-  const section = {
+  return {
     ...(own
       ? { cert: add(`${stem}.crt`, own.cert), key: add(`${stem}.key`, own.key) }
       : certificate),
@@ -146,7 +162,6 @@ async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: Join
       issuerKey: add(`${NODE_AUTHORITY}.key`, issuer.key),
     }),
   }
-  return { section, files }
 }
 
 /** The hosts by which the operator has said that clients reach the node. */
@@ -163,13 +178,15 @@ function clientHosts({ client, http }: NodeConfig): string[] {
 /** Writes the files durably, the config last. Throws `NodeError`. */
 export function writeJoinedFiles(
   directory: string,
-  { config, text, certificates }: Awaited<ReturnType<typeof joinedFiles>>,
+  { config, text, files }: Awaited<ReturnType<typeof joinedFiles>>,
 ): void {
   withDirectoryErrors(directory, () => {
-    const certs = join(directory, CERTIFICATES)
-    if (certificates.size > 0) makeDirectory(certs)
-    for (const [file, pem] of certificates) writeAtomically(join(certs, file), pem)
-    if (certificates.size > 0) syncDirectory(certs)
+    for (const [file, contents] of files) {
+      const path = join(directory, file)
+      makeDirectory(dirname(path))
+      writeAtomically(path, contents)
+      syncDirectory(dirname(path))
+    }
     writeAtomically(configPath(directory, config.node), text)
     syncDirectory(directory)
   })

@@ -12,24 +12,27 @@ import { loadConfigFormat, loadParts, type ServiceList, servicesOf } from '../..
 import { type Output, outputOf } from '../output.ts'
 import { confirm } from '../prompt.ts'
 import {
+  DRY_RUN_MESSAGE,
+  formatSteps,
   type NewClusterFlags,
   newClusterOptions,
+  nextSteps,
   withNewClusterFlags,
-} from './new-cluster-flags.ts'
+} from './new-cluster.ts'
 
 interface Flags extends NewClusterFlags {
   readonly config: string
   readonly yes?: boolean
-  readonly dryRun?: boolean
 }
 
-export function defineCommand(command: Command, services: ServiceList): void {
+export async function defineCommand(command: Command, services: ServiceList): Promise<void> {
   command
     .requiredOption('--force-new-cluster', 'make this node the only voter of a new cluster')
     .requiredOption('-c, --config <file>', "the stopped node's config file")
-    .option('--dry-run', 'show what this node holds, but change nothing')
     .option('--yes', 'do not ask for confirmation')
-  withNewClusterFlags(command).action((flags: Flags) => recover(services, flags))
+  withNewClusterFlags(command, await loadParts(services, 'offline')).action((flags: Flags) =>
+    recover(services, flags),
+  )
 }
 
 async function recover(services: ServiceList, flags: Flags): Promise<void> {
@@ -56,15 +59,18 @@ async function recover(services: ServiceList, flags: Flags): Promise<void> {
       return true
     },
   )
-  if (clusterId === undefined) return out.print('Nothing was changed (--dry-run).')
-  const steps = [
-    `Remove the other nodes from cluster.nodes and links.bootstrap in ${file}, and start it.`,
-    ...(config.format.schemaAt(['flare']) ? ['Check FlareDB with plasma flare fsck --all.'] : []),
-    'Add nodes with plasma invite. Each needs an empty data directory.',
-  ]
+  if (clusterId === undefined) return out.print(DRY_RUN_MESSAGE)
+  const steps = nextSteps(
+    [config],
+    [
+      `Remove the other nodes from cluster.nodes and links.bootstrap in ${file}, and start it.`,
+      ...(config.format.schemaAt(['flare']) ? ['Check FlareDB with plasma flare fsck --all.'] : []),
+      'Add voters with plasma invite. Each needs an empty data directory, and the label of its zone.',
+    ],
+  )
   out.result(
-    { clusterId },
-    `\n${config.node} is now the only voter of cluster ${clusterId}. Next:\n${steps.map((step, i) => `  ${i + 1}. ${step}`).join('\n')}`,
+    { clusterId, steps },
+    `\n${config.node} is now the only voter of cluster ${clusterId}. ${formatSteps(steps)}`,
   )
 }
 
@@ -107,7 +113,7 @@ function printAssessment(out: Output, assessment: Assessment, warnings: readonly
       return [group, term, lastIndex, unconfirmed, revision, keys, leases]
     }),
   )
-  for (const plan of services) plan.print(out)
+  for (const plan of services) plan.print?.(out)
   out.print(`\n${warnings.map((warning) => `${colors.yellow('!')} ${warning}`).join('\n')}\n`)
 }
 

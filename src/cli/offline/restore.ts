@@ -3,7 +3,6 @@
 import { existsSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { describeDefect } from '../../formats/backup/defects.ts'
-import { showDuration } from '../../formats/display.ts'
 import type { BackupAccess } from '../../node/backup/file.ts'
 import { readBackupFile } from '../../node/backup/file.ts'
 import type { NodeConfig } from '../../node/config/format.ts'
@@ -11,16 +10,20 @@ import { NodeError } from '../../node/error.ts'
 import type { BackupPass, Restored } from '../../node/restore/restore.ts'
 import { restoreBackup } from '../../node/restore/restore.ts'
 import { loadConfigFormat, loadParts, type ServiceList, servicesOf } from '../../node/service.ts'
-import { readFlagFile } from '../auth/credentials.ts'
+import { formatAge } from '../../node/telemetry/node-findings.ts'
+import { readIdentity } from '../backup/storage.ts'
 import { defectObject } from '../backup/summary.ts'
 import { loadNodeConfigs } from '../node-configs.ts'
 import { outputOf } from '../output.ts'
 import { Progress } from '../progress.ts'
 import {
+  DRY_RUN_MESSAGE,
+  formatSteps,
   type NewClusterFlags,
   newClusterOptions,
+  nextSteps,
   withNewClusterFlags,
-} from './new-cluster-flags.ts'
+} from './new-cluster.ts'
 
 interface Flags extends NewClusterFlags {
   readonly config: string
@@ -29,22 +32,22 @@ interface Flags extends NewClusterFlags {
 }
 
 export async function defineCommand(command: Command, services: ServiceList): Promise<void> {
-  const parts = await loadParts(services, 'offline')
   command
     .argument(
       '<file>',
       'from plasma backup or etcdctl snapshot save, or the s3:// URL of a scheduled backup',
     )
-    .option('--identity <file>', 'the private key of an encrypted backup')
+    .option(
+      '--identity <file>',
+      'the private key of an encrypted backup, or - for the standard input',
+    )
     .requiredOption(
       '-c, --config <path>',
       "the new cluster's config directory, or the config file of its first node",
     )
     .option('--allow-incomplete', 'accept a backup with parts that may be stale or are missing')
-  for (const option of parts.flatMap(({ restoreOptions = [] }) => restoreOptions))
-    command.option(...option)
-  withNewClusterFlags(command).action(async (file: string, flags: Flags) =>
-    restore(services, file, flags),
+  withNewClusterFlags(command, await loadParts(services, 'offline')).action(
+    async (file: string, flags: Flags) => restore(services, file, flags),
   )
 }
 
@@ -52,7 +55,7 @@ async function restore(services: ServiceList, file: string, flags: Flags): Promi
   const nodes = loadNodeConfigs(await loadConfigFormat(services), flags.config, flags.set ?? [])
   const configs = nodes.map(({ config }) => config) as [NodeConfig, ...NodeConfig[]]
   const [s3] = configs.flatMap(({ backup }) => backup.s3 ?? [])
-  const access = { s3, keyFile: readFlagFile('--identity', flags.identity) }
+  const access = { s3, keyFile: await readIdentity(flags.identity) }
   const restored = await restoreBackup(
     configs,
     await loadParts(servicesOf(services, configs[0]), 'offline'),
@@ -60,21 +63,27 @@ async function restore(services: ServiceList, file: string, flags: Flags): Promi
     {
       ...newClusterOptions(flags),
       allowIncomplete: flags.allowIncomplete === true,
-      flags: { ...flags },
+      isDryRun: flags.dryRun === true,
     },
   )
   const { clusterId, config, backup, reports } = restored
   const out = outputOf(flags)
   const manifest = { ...backup.manifest, defects: backup.manifest.defects.map(defectObject) }
+  const steps = nextSteps(configs, startSteps(config))
   const result = {
-    clusterId,
+    ...(flags.dryRun ? {} : { clusterId, steps }),
     node: config.node,
     data: config.data,
     backup: { ...backup, manifest },
     lost: { fromMs: backup.header.createdMs, toMs: Date.now() },
     ...Object.assign({}, ...reports.map(({ fields }) => fields)),
   }
-  out.result(result, messageOf(restored))
+  const { header } = backup
+  const contents = `cluster ${header.clusterId} as of ${new Date(header.createdMs).toISOString()}`
+  const message = flags.dryRun
+    ? `${config.data} would hold ${contents}.\n${describeLoss(restored)}${DRY_RUN_MESSAGE}`
+    : `${config.data} now holds ${contents}, with the new ID ${clusterId}.\n${describeLoss(restored)}${formatSteps(steps)}`
+  out.result(result, describeDefects(restored) + message)
 }
 
 function passesOver(file: string, access: BackupAccess): BackupPass {
@@ -101,26 +110,24 @@ function passesOver(file: string, access: BackupAccess): BackupPass {
 }
 
 function describeLoss({ backup: { header }, reports }: Restored): string {
-  const age = showDuration(Math.max(0, Date.now() - header.createdMs))
-  const lost = `What the old cluster has done since then, for up to ${age}, is lost.\n`
+  const age = formatAge(Math.max(0, Date.now() - header.createdMs))
+  const lost = `That was ${age} ago. What the old cluster has done since then is lost.\n`
   return lost + reports.map(({ text }) => text).join('')
 }
 
-function messageOf(restored: Restored): string {
-  const { clusterId, config, backup } = restored
-  const { header, manifest } = backup
-  const others = config.cluster.nodes.filter((name) => name !== config.node)
-  const next =
-    others.length === 0
-      ? `Start ${config.node}.`
-      : `Start ${config.node}, and ${others.join(', ')} with empty data directories, in any order. ` +
-        'The cluster serves once all are up.'
-  const warnings = manifest.defects.map((defect) => {
-    const ended = defect.state === 'unfinished' ? '; it has ended, and cannot be resumed' : ''
-    return `Warning: ${describeDefect(defect)}${ended}.\n`
-  })
-  return (
-    `${warnings.join('')}${config.data} now holds cluster ${header.clusterId} as of ${new Date(header.createdMs).toISOString()}, ` +
-    `with the new ID ${clusterId}.\n${describeLoss(restored)}Make sure that no node of the old cluster runs. ${next}`
-  )
+const describeDefects = ({ backup }: Restored): string =>
+  backup.manifest.defects
+    .map((defect) => {
+      const ended = defect.state === 'unfinished' ? '; it has ended, and cannot be resumed' : ''
+      return `Warning: ${describeDefect(defect)}${ended}.\n`
+    })
+    .join('')
+
+function startSteps({ node, cluster }: NodeConfig): string[] {
+  const others = cluster.nodes.filter((name) => name !== node)
+  if (others.length === 0) return [`Start ${node}.`]
+  return [
+    `Start ${node}, and ${others.join(', ')} with empty data directories, in any order. The cluster serves once all are up.`,
+    `Keep ${node} running until plasma status says that the cluster can lose it.`,
+  ]
 }

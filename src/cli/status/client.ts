@@ -33,6 +33,15 @@ const AUTH_REQUIRED = 'authentication required; use --token or set PLASMA_TOKEN'
 const NO_HTTP_PORT =
   'it has no HTTP port, so it cannot be asked; add http.port to its config, and restart it'
 
+/** Returns why a page could not be fetched, or undefined if the node just does not answer. */
+export function describePageError(error: NodeJS.ErrnoException, url: string): string | undefined {
+  // A node completes the handshake before it looks at the revocations, so TLS reports no reason.
+  const isDropped = url.startsWith('https:') && ['ECONNRESET', 'EPIPE'].includes(error.code ?? '')
+  return isDropped
+    ? "it has closed the connection; this command's certificate may be revoked"
+    : describeTlsError(error)
+}
+
 /** Never rejects: the report is undefined if the node is unreachable or denies the request. */
 export async function fetchStatus<Report = StatusReport>(
   { url, credentials, token }: StatusTarget,
@@ -47,7 +56,7 @@ export async function fetchStatus<Report = StatusReport>(
     return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
   } catch (error) {
     // Other errors need no text, because the node is shown as down.
-    return { report: undefined, failure: describeTlsError(error as Error) }
+    return { report: undefined, failure: describePageError(error as Error, url) }
   }
 }
 

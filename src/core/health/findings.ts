@@ -68,7 +68,14 @@ export const CAUSES = {
   'collection-stalled': ['warning', 'see docs/guides/troubleshooting.md'],
   certificate: ['warning', 'renew it with plasma cert renew, or at your CA'],
   'certificate-invalid': ['error', 'renew it with plasma cert renew, or at your CA'],
+  'certificate-refused': ['warning', 'correct the files before the node restarts'],
+  'several-cas': ['ok', ''],
   'backup-old': ['warning', "read the node's log for the reason"],
+  'backup-failed': ['warning', 'the node tries again by itself'],
+  'backup-not-deleted': [
+    'warning',
+    "see the node's log for the reason; to keep a backup for good, rename it",
+  ],
   backup: ['ok', ''],
   'no-sync': ['warning', 'remove unsafe.noSync from the config, unless the data may be lost'],
 } as const satisfies Record<string, readonly [Finding['severity'], string]>

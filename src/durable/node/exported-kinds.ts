@@ -17,6 +17,7 @@ export const BUILT_IN_KINDS: readonly string[] = [
   'failure-detector',
   'lease-expirer',
   'membership',
+  'node-diagnostics',
   'node-health-monitor',
   'placement-driver',
   'plasma-job-gate',

@@ -1,8 +1,12 @@
-/** The durable layer's part in a restore. */
+/**
+ * The durable layer's part in a restore and in a forced recovery. After either, the cluster lacks
+ * its latest writes, so it may repeat an effect, or begin one whose run had been cancelled. Both
+ * can therefore start the cluster with all effects paused.
+ */
 
 import type { Bytes } from '../../base/bytes.ts'
 import { NodeError } from '../../node/error.ts'
-import type { OfflineService, Restorer } from '../../node/offline/service.ts'
+import type { OfflineService, Recoverer, Restorer } from '../../node/offline/service.ts'
 import { RESTORER } from '../../node/restore/system-records.ts'
 import type { CoprocessorRestore } from '../../services/flaredb/offline.ts'
 import type { RowRules } from '../../services/flaredb/restored-regions.ts'
@@ -18,12 +22,17 @@ import { numberRecord } from '../core/record.ts'
 import { type KindWork, UnfinishedWork } from '../node/unfinished-work.ts'
 
 export const durableOffline: OfflineService & CoprocessorRestore = {
-  restoreOptions: [['--pause-effects', 'begin no effect until plasma effect resume']],
-  restorer: ({ flags }) => durableRestorer(flags.pauseEffects === true, Date.now()),
+  newClusterFlags: [['--pause-effects', 'begin no effect until plasma effect resume']],
+  restorer: ({ flags }) => durableRestorer(flags?.pauseEffects === true, Date.now()),
+  recoverer: ({ flags }) => durableRecoverer(flags?.pauseEffects === true),
   restoredRows: (namespace) => (namespace === ACTORS_NAMESPACE_ID ? actorRowRules() : undefined),
 }
 
 const PAUSE_ALL = { scope: 'all', name: '', isPaused: true } as const
+const EFFECTS_WARNING =
+  'Actors and workflows may repeat effects, such as payments, or begin those of runs that were cancelled.'
+const PAUSED = 'The new cluster starts with its effects paused, until plasma effect resume --all.'
+const NOT_PAUSED = 'They resume as soon as the cluster starts, unless you pass --pause-effects.'
 
 export function durableRestorer(pausesEffects: boolean, nowMs: number): Restorer {
   const work = new UnfinishedWork(nowMs)
@@ -37,14 +46,8 @@ export function durableRestorer(pausesEffects: boolean, nowMs: number): Restorer
     },
     finish(previous, bump) {
       const stored = previous.get(RECORD_KEY)
-      const record = stored ? deploymentsRecord.decode(stored) : NO_DEPLOYMENTS
-      const origin = { author: RESTORER, atMs: bump.nowMs }
-      const changed = pausesEffects && changePauses(record.pauses ?? NO_PAUSES, PAUSE_ALL, origin)
-      if (changed && !changed.ok) throw new NodeError(changed.problem.text)
-      pauses = (changed ? changed.value : record.pauses)?.all ?? []
-      const value = changed
-        ? deploymentsRecord.encode({ ...record, pauses: changed.value })
-        : stored
+      const value = pausesEffects ? withAllPaused(stored, bump.nowMs) : stored
+      pauses = pausesIn(value)
       return { rows: [{ key: RECORD_KEY, value }] }
     },
     report: () => ({
@@ -52,6 +55,35 @@ export function durableRestorer(pausesEffects: boolean, nowMs: number): Restorer
       text: describeWork(work.all, pauses),
     }),
   }
+}
+
+const durableRecoverer = (pausesEffects: boolean): Recoverer => ({
+  reads: (key) => key === RECORD_KEY,
+  async plan(_store, records) {
+    const stored = records.get(RECORD_KEY)
+    const isPaused = pausesEffects || pausesAll(pausesIn(stored))
+    return {
+      fields: { pausesEffects: isPaused },
+      warnings: [`${EFFECTS_WARNING} ${isPaused ? PAUSED : NOT_PAUSED}`],
+      finish: ({ nowMs }) =>
+        pausesEffects ? [{ key: RECORD_KEY, value: withAllPaused(stored, nowMs) }] : [],
+    }
+  },
+})
+
+const recordOf = (stored: Bytes | undefined) =>
+  stored ? deploymentsRecord.decode(stored) : NO_DEPLOYMENTS
+
+const pausesIn = (stored: Bytes | undefined): readonly Pause[] => recordOf(stored).pauses?.all ?? []
+
+const pausesAll = (pauses: readonly Pause[]): boolean => pauses.some(({ scope }) => scope === 'all')
+
+/** Returns the record of deployments with a pause of all effects. Throws `NodeError`. */
+function withAllPaused(stored: Bytes | undefined, atMs: number): Bytes {
+  const record = recordOf(stored)
+  const changed = changePauses(record.pauses ?? NO_PAUSES, PAUSE_ALL, { author: RESTORER, atMs })
+  if (!changed.ok) throw new NodeError(changed.problem.text)
+  return deploymentsRecord.encode({ ...record, pauses: changed.value })
 }
 
 function actorRowRules(): RowRules {
@@ -88,10 +120,10 @@ function describeWork(work: readonly KindWork[], pauses: readonly Pause[]): stri
     })
     return `  ${kind}: ${counts.flatMap(([name, count]) => (count > 0 ? `${name}: ${count}` : [])).join(', ')}\n`
   })
-  const isPaused = pauses.some(({ scope }) => scope === 'all')
+  const isPaused = pausesAll(pauses)
   const next = isPaused
-    ? 'Effects are paused; run plasma effect resume --all when you are ready.\n'
-    : 'This work resumes as soon as the cluster starts. To inspect it first, empty the data directory, and restore with --pause-effects.\n'
+    ? `${PAUSED}\n`
+    : `${EFFECTS_WARNING} ${NOT_PAUSED} A second restore needs an empty data directory.\n`
   if (lines.length === 0) return isPaused ? next : ''
   return (
     `The following work continues from its state in the backup, so it repeats whatever it did after the backup:\n${lines.join('')}` +

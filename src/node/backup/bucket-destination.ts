@@ -16,7 +16,7 @@ import { type BackupSummary, copyBackup, INCOMPLETE_SUFFIX, isIncomplete } from 
 export class BucketDestination implements BackupDestination {
   readonly #config: S3Config
   readonly #recipients: readonly string[]
-  readonly #store: ObjectStore
+  #openStore: ObjectStore | undefined
   /**
    * This file names the upload in progress. The storage keeps, and charges for, the parts of an
    * upload until it is aborted.
@@ -27,8 +27,13 @@ export class BucketDestination implements BackupDestination {
   constructor(config: S3Config, recipients: readonly string[], data: string) {
     this.#config = config
     this.#recipients = recipients
-    this.#store = new ObjectStore(config)
     this.#uploadFile = join(data, 'backup-upload.json')
+  }
+
+  /** Opening reads `caFile`. If that fails, the backup fails, and the next one tries again. */
+  get #store(): ObjectStore {
+    this.#openStore ??= new ObjectStore(this.#config)
+    return this.#openStore
   }
 
   locate(name: string): string {
@@ -39,11 +44,15 @@ export class BucketDestination implements BackupDestination {
     return (await this.#store.list(this.locate(''))).map(({ name }) => name)
   }
 
+  read(name: string): AsyncIterable<Bytes> {
+    return this.#store.read(this.locate(name))
+  }
+
   remove(name: string): Promise<void> {
     return this.#store.remove(this.locate(name))
   }
 
-  async cleanUp(): Promise<boolean> {
+  async prepare(): Promise<boolean> {
     const upload = await readFile(this.#uploadFile, 'utf8')
       .then(JSON.parse)
       .catch(() => undefined)
@@ -52,8 +61,12 @@ export class BucketDestination implements BackupDestination {
     return !upload.isReported
   }
 
-  async save(name: string, take: () => AsyncIterable<Bytes>): Promise<BackupSummary> {
-    const summary = await this.#upload(name, take(), (each) => !isIncomplete(each))
+  async save(
+    name: string,
+    take: () => AsyncIterable<Bytes>,
+    onStored: (bytes: Bytes) => void,
+  ): Promise<BackupSummary> {
+    const summary = await this.#upload(name, take(), (each) => !isIncomplete(each), onStored)
     // Defects show only at the end of a backup, and an object cannot be renamed, so such a backup
     // is taken again.
     if (isIncomplete(summary)) await this.#upload(name + INCOMPLETE_SUFFIX, take(), () => true)
@@ -64,6 +77,7 @@ export class BucketDestination implements BackupDestination {
     name: string,
     source: AsyncIterable<Bytes>,
     isWanted: (summary: BackupSummary) => boolean,
+    onStored?: (bytes: Bytes) => void,
   ): Promise<BackupSummary> {
     const upload = await this.#store.beginUpload(this.locate(name))
     // A full disk must not prevent the backup.
@@ -73,7 +87,10 @@ export class BucketDestination implements BackupDestination {
     try {
       const summary = await encrypting(
         this.#recipients,
-        (bytes) => parts.write(bytes),
+        (bytes) => {
+          onStored?.(bytes)
+          return parts.write(bytes)
+        },
         (write) => copyBackup(source, write),
       )
       if (!isWanted(summary)) return summary

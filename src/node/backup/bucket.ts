@@ -4,6 +4,7 @@
  */
 
 import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { paginateListObjectsV2, S3 } from '@aws-sdk/client-s3'
@@ -41,11 +42,20 @@ async function readKey(accessKeyId: string, secretFile: string) {
   return { accessKeyId, secretAccessKey, expiration: new Date() }
 }
 
+function readAuthorities(caFile: string): string {
+  try {
+    return readFileSync(caFile, 'utf8')
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    throw new NodeError(`backup.s3.caFile: cannot read ${caFile} (${code}); check the path`)
+  }
+}
+
 /** Objects are named by URLs such as `s3://bucket/folder/name`. All methods throw `NodeError`. */
 export class ObjectStore {
   readonly #client: S3
 
-  constructor({ endpoint, region, accessKeyId, secretAccessKeyFile }: S3Access = {}) {
+  constructor({ endpoint, region, accessKeyId, secretAccessKeyFile, caFile }: S3Access = {}) {
     const { AWS_REGION, AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 } = process.env
     this.#client = new S3({
       region: region ?? (AWS_REGION || 'us-east-1'),
@@ -58,7 +68,11 @@ export class ObjectStore {
       forcePathStyle: Boolean(endpoint || AWS_ENDPOINT_URL || AWS_ENDPOINT_URL_S3),
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
-      requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout: IDLE_TIMEOUT_MS },
+      requestHandler: {
+        connectionTimeout: CONNECT_TIMEOUT_MS,
+        socketTimeout: IDLE_TIMEOUT_MS,
+        ...(caFile && { httpsAgent: { ca: readAuthorities(caFile) } }),
+      },
     })
   }
 
@@ -198,11 +212,15 @@ const FIXES: Readonly<Record<string, string>> = {
     'set backup.s3.accessKeyId and secretAccessKeyFile in the config, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
 }
 
+/** Matches OpenSSL's codes for a certificate whose CA is unknown. */
+const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/
+
 function storageError(what: string, error: unknown): NodeError {
   const { name, message, code } = error as NodeJS.ErrnoException
-  return new NodeError(
-    `${what} (${message || code || name}); ${FIXES[name] ?? 'check the server, its endpoint and region, and the access key'}`,
-  )
+  const fix = UNTRUSTED.test(code ?? '')
+    ? "if the server's certificate is from a private CA, set backup.s3.caFile"
+    : (FIXES[name] ?? 'check the server, its endpoint and region, and the access key')
+  return new NodeError(`${what} (${message || code || name}); ${fix}`)
 }
 
 const explained = <T>(what: string, request: () => Promise<T>): Promise<T> =>

@@ -1,12 +1,13 @@
 /** Keeps scheduled backups in a directory. */
 
+import { createReadStream } from 'node:fs'
 import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
 import { NodeError } from '../error.ts'
 import { makeDirectoryAsync } from '../os/directories.ts'
 import type { BackupDestination } from './destination.ts'
-import { INCOMPLETE_SUFFIX, PARTIAL_SUFFIX, saveBackupFile } from './file.ts'
+import { INCOMPLETE_SUFFIX, saveBackupFile } from './file.ts'
 
 export interface DirectoryOptions {
   readonly directory: string
@@ -20,28 +21,25 @@ export interface DirectoryOptions {
   reservedBytes(): number
 }
 
-const PARTIAL_ENDING = new RegExp(`\\.[0-9a-f]+\\${PARTIAL_SUFFIX}$`)
-
 export function directoryDestination(options: DirectoryOptions): BackupDestination {
   const { directory, recipients } = options
   const locate = (name: string) => join(directory, name)
-  const remove = (name: string) => rm(locate(name), { force: true })
   return {
     locate,
-    remove,
     list: () => readdir(directory),
-    async cleanUp(isOwn) {
+    read: (name) => createReadStream(locate(name)),
+    remove: (name) => rm(locate(name), { force: true }),
+    async prepare() {
       await makeDirectoryAsync(directory, 0o700)
-      for (const name of await readdir(directory))
-        if (PARTIAL_ENDING.test(name) && isOwn(name.replace(PARTIAL_ENDING, ''))) await remove(name)
       return false
     },
-    save(name, take) {
+    save(name, take, onStored) {
       const incompletePath = locate(name + INCOMPLETE_SUFFIX)
       return saveBackupFile(locate(name), whileSpaceLasts(take(), options), {
         overwrite: false,
         incompletePath,
         recipients,
+        onStored,
       })
     },
   }

@@ -73,8 +73,8 @@ export async function encrypting<T>(
 }
 
 /**
- * Yields the plain bytes of a backup, whether it is encrypted or not. `keyFile` is the text of a
- * file of private keys. Throws `NodeError`.
+ * Yields the plain bytes of a backup. `keyFile` is the text of a file of private keys, and must be
+ * given exactly if the backup is encrypted. Throws `NodeError`.
  */
 export async function* decrypted(
   name: string,
@@ -87,12 +87,16 @@ export async function* decrypted(
     yield* source
   }
   try {
-    if (!isEncrypted(head)) yield* whole()
-    else if (keyFile === undefined)
+    if (isEncrypted(head) && keyFile === undefined)
       throw new NodeError(
         `${name} is encrypted; name the file with its private key with --identity`,
       )
-    else yield* decrypt(name, whole(), keyFile)
+    // Whoever passes a key believes that the backups are encrypted, and must learn that one is not.
+    if (!isEncrypted(head) && keyFile !== undefined)
+      throw new NodeError(
+        `${name} is not encrypted, although you have passed --identity; check backup.recipients on every node, and omit --identity to read this file`,
+      )
+    yield* keyFile === undefined ? whole() : decrypt(name, whole(), keyFile)
   } finally {
     await source.return(undefined)
   }

@@ -14,13 +14,18 @@ import { decrypted, encrypting, isEncrypted } from './encryption.ts'
 
 export type { BackupSummary }
 
+/** What a schedule needs to know of a new backup. */
+export interface SavedBackup extends Pick<BackupSummary, 'bytes'> {
+  readonly manifest: Pick<BackupSummary['manifest'], 'defects'>
+}
+
 /** Ends the name of a file that is still being written. */
 export const PARTIAL_SUFFIX = '.part'
 
 /** Ends the name of a backup with defects, where it must not be taken for a good one. */
 export const INCOMPLETE_SUFFIX = '.incomplete'
 
-export const isIncomplete = ({ manifest }: BackupSummary): boolean => manifest.defects.length > 0
+export const isIncomplete = ({ manifest }: SavedBackup): boolean => manifest.defects.length > 0
 
 const READ_BYTES = 1024 * 1024
 /** One large sync at the end would delay the syncs of a node on the same disk. */
@@ -110,15 +115,22 @@ export async function saveBackupFile(
     overwrite,
     incompletePath = path,
     recipients = [],
+    onStored,
   }: {
     readonly overwrite: boolean
     readonly incompletePath?: string
     readonly recipients?: readonly string[]
+    /** Is called with the bytes of the file, in order. */
+    onStored?(bytes: Bytes): void
   },
 ): Promise<BackupSummary> {
   let summary!: BackupSummary
   await saveFile(path, overwrite, async (write) => {
-    summary = await encrypting(recipients, write, (writePlain) => copyBackup(source, writePlain))
+    const store = (bytes: Bytes) => {
+      onStored?.(bytes)
+      return write(bytes)
+    }
+    summary = await encrypting(recipients, store, (writePlain) => copyBackup(source, writePlain))
     return isIncomplete(summary) ? incompletePath : path
   })
   return summary

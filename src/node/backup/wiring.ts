@@ -4,14 +4,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeActivity } from '../../api/backup/activity.ts'
 import { type BackupDeps, takeBackup } from '../../api/backup/source.ts'
 import type { Log, Meter } from '../../base/ports.ts'
+import type { Finding } from '../../core/health/findings.ts'
 import type { Store } from '../../storage/store.ts'
 import type { NodeConfig } from '../config/format.ts'
 import type { Serving } from '../serving.ts'
 import type { BackupDestination } from './destination.ts'
 import { directoryDestination } from './directory-destination.ts'
-import { type BackupAge, BackupSchedule, filePrefix } from './schedule.ts'
+import { clusterFinding, destinationFindings } from './findings.ts'
+import { BackupLedger, type LedgerDeps } from './ledger.ts'
+import { clusterPrefix } from './names.ts'
+import { BackupSchedule, type DestinationState } from './schedule.ts'
 
 const TICK_MS = 1000
+const REFRESH_MS = 10_000
+const AGE = 'plasma_backup_age_seconds'
 
 export function backupDeps({ thread, handlers }: Serving, activity: NodeActivity): BackupDeps {
   const { spec, node, external, timeoutMs, clock, roster, versions } = thread
@@ -61,23 +67,41 @@ async function destinationOf({
     : directoryDestination({ directory, recipients, data, reservedBytes })
 }
 
-type Telemetry = { readonly log: Log; readonly meter: Meter }
+interface NodeBackupsDeps {
+  readonly config: NodeConfig
+  readonly source: BackupDeps
+  readonly records: LedgerDeps['records']
+  readonly log: Log
+  readonly meter: Meter
+}
 
-/** Runs the schedule of backups, if the config has one. */
+/** Watches over the cluster's backups, and takes part in them if the config has a destination. */
 export class NodeBackups {
-  readonly #config: NodeConfig
-  readonly #deps: BackupDeps
-  readonly #telemetry: Telemetry
-  readonly #timer = setInterval(() => void this.#tick(), TICK_MS).unref()
+  readonly #deps: NodeBackupsDeps
+  readonly #ledger: BackupLedger
+  readonly #timers = [
+    setInterval(() => void this.#tick(), TICK_MS).unref(),
+    setInterval(() => void this.#ledger.refresh(), REFRESH_MS).unref(),
+  ]
   #schedule: Promise<BackupSchedule | undefined>
-  /** It is updated every second, and is undefined if this node takes no backups. */
-  age: BackupAge | undefined
+  /** It is updated every second, and is undefined if this node has no destination. */
+  #destination: DestinationState | undefined
 
-  constructor(config: NodeConfig, deps: BackupDeps, telemetry: Telemetry) {
-    this.#config = config
+  constructor(deps: NodeBackupsDeps) {
+    const { records, source } = deps
+    const clusterId = () => source.roster()?.clusterId
     this.#deps = deps
-    this.#telemetry = telemetry
+    this.#ledger = new BackupLedger({ records, node: source.node, clusterId, nowMs: Date.now })
     this.#schedule = this.#createSchedule()
+    void this.#ledger.refresh()
+  }
+
+  *findings(): Generator<Finding> {
+    const { config, source } = this.#deps
+    const [{ record }, roster] = [this.#ledger, source.roster()]
+    if (record && roster && config.backup.expected)
+      yield clusterFinding(record, roster.clusterId, Date.now())
+    if (this.#destination) yield* destinationFindings(source.node, this.#destination)
   }
 
   /** Call it when the config's section `backup` has changed. It abandons a running backup. */
@@ -91,31 +115,41 @@ export class NodeBackups {
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    for (const timer of this.#timers) clearInterval(timer)
     void this.#schedule.then((schedule) => schedule?.stop())
   }
 
   async #tick(): Promise<void> {
+    this.#reportAge()
     const schedule = await this.#schedule
-    this.age = schedule?.age
+    this.#destination = schedule?.state
     await schedule?.tick()
   }
 
+  #reportAge(): void {
+    const { meter, source } = this.#deps
+    const { record } = this.#ledger
+    if (record === undefined) return
+    const last = record.clusterId === source.roster()?.clusterId ? record.last : undefined
+    meter.gauge(AGE, last ? Math.max(0, Date.now() - last.startedMs) / 1000 : Infinity)
+  }
+
   async #createSchedule(): Promise<BackupSchedule | undefined> {
-    const deps = this.#deps
-    const { log, meter } = this.#telemetry
-    const { intervalSeconds, keep } = this.#config.backup
-    const destination = await destinationOf(this.#config)
+    const { config, source, log, meter } = this.#deps
+    const { intervalSeconds, keep } = config.backup
+    const destination = await destinationOf(config)
     if (destination === undefined) return undefined
     return new BackupSchedule({
       destination,
+      ledger: this.#ledger,
+      node: source.node,
       intervalMs: intervalSeconds * 1000,
       keep,
       prefix() {
-        const clusterId = deps.roster()?.clusterId
-        return clusterId && filePrefix(deps.clusterName, clusterId, deps.node)
+        const clusterId = source.roster()?.clusterId
+        return clusterId && clusterPrefix(source.clusterName, clusterId)
       },
-      take: () => takeBackup(deps),
+      take: () => takeBackup(source),
       nowMs: Date.now,
       log,
       meter,

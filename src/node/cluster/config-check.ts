@@ -28,7 +28,11 @@ export interface ClusterCheck {
 
 type PairRule = (config: NodeConfig, earlier: NodeConfig) => Iterable<Remark>
 
-export function checkTogether(nodes: readonly CheckedConfig[]): ClusterCheck {
+/** `areAll` says that these are meant to be the configs of all nodes. */
+export function checkTogether(
+  nodes: readonly CheckedConfig[],
+  areAll = nodes.length > 1,
+): ClusterCheck {
   const [first, ...others] = nodes
   const errors = [...checkPairs(nodes, disagreements), ...checkPairs(nodes, collisions)]
   const warnings = [
@@ -36,6 +40,7 @@ export function checkTogether(nodes: readonly CheckedConfig[]): ClusterCheck {
     ...nodes.flatMap((node) => located(node, ownWarnings(node.config))),
   ]
   if (first === undefined || errors.length > 0) return { errors, warnings }
+  if (areAll) warnings.push(...restoreWarnings(nodes))
   if (others.length === 0 && !namesMembers(first.config)) return { errors, warnings }
   const planned = plannedCluster([first.config, ...others.map(({ config }) => config)])
   warnings.push(...located(first, layoutWarnings(first.config, planned)))
@@ -48,6 +53,26 @@ export function checkTogether(nodes: readonly CheckedConfig[]): ClusterCheck {
  */
 const namesMembers = ({ cluster, format }: NodeConfig): boolean =>
   cluster.nodes.length > 0 && !format.services.some(({ isEmbedded }) => isEmbedded)
+
+/**
+ * A restore creates the cluster anew, from the configs alone. It writes the data of the first node
+ * in `cluster.nodes`, which then waits for all others in that list. A running cluster ignores the
+ * list, so nothing else shows that it has become wrong.
+ */
+function restoreWarnings(nodes: readonly CheckedConfig[]): ConfigProblem[] {
+  const fix = 'list the current voters in cluster.nodes of all configs'
+  const founder = nodes.find(({ config }) => config.cluster.nodes.length > 0) ?? nodes[0]
+  if (founder === undefined || founder.config.format.services.some(({ isEmbedded }) => isEmbedded))
+    return []
+  const listed = founder.config.cluster.nodes
+  const missing = listed.filter((name) => !nodes.some(({ config }) => config.node === name))
+  const message =
+    listed.length === 0
+      ? 'is missing from all these files, so they cannot restore a backup'
+      : `names ${missing.join(', ')}, for which there is no config here; a cluster that is restored with these files would wait forever`
+  const isFine = listed.length > 0 && missing.length === 0
+  return isFine ? [] : located(founder, [['cluster.nodes', message, fix]])
+}
 
 const located = ({ locate }: CheckedConfig, findings: Iterable<Remark>): ConfigProblem[] =>
   Array.from(findings, ([path, message, fix]) => ({ location: locate(path), path, message, fix }))
@@ -116,6 +141,7 @@ function* collisions(config: NodeConfig, other: NodeConfig): Iterable<Remark> {
 
 function* differences(config: NodeConfig, other: NodeConfig): Iterable<Remark> {
   yield* unequal(tuningSettings, config, other)
+  if (sharesBackups(config, other)) yield* unequal(backupSettings, config, other)
   for (const rules of rulesOf(config)) yield* rules.ofPair(config, other)
   const machine = machineOf(config)
   if (machine !== undefined && !isLoopback(machine) && machine === machineOf(other))
@@ -131,6 +157,16 @@ function* differences(config: NodeConfig, other: NodeConfig): Iterable<Remark> {
       'use 0.0.0.0',
     ]
 }
+
+function sharesBackups({ backup }: NodeConfig, { backup: other }: NodeConfig): boolean {
+  const place = backup.directory ?? backup.s3?.url
+  return place !== undefined && place === (other.directory ?? other.s3?.url)
+}
+
+const backupSettings = ({ backup }: NodeConfig): Setting[] => [
+  ['backup.keep', `${backup.keep}`],
+  ['backup.recipients', `[${backup.recipients.toSorted().join(', ')}]`],
+]
 
 function* ownWarnings(config: NodeConfig): Iterable<Remark> {
   const { client, tls, unsafe } = config

@@ -4,11 +4,12 @@
  */
 
 import { dirname, resolve } from 'node:path'
-import { Document, visit } from 'yaml'
+import { Document, parse, visit } from 'yaml'
 import { readTextFile, topLevelKeys } from './document.ts'
 import type { ConfigFormat, NodeConfig } from './format.ts'
 import { ConfigError, type Violation } from './problem.ts'
 import { findViolations } from './rules.ts'
+import { S3_FILE_KEYS } from './schema.ts'
 import { type ConfigSources, type MergedConfig, mergeSources } from './sources.ts'
 import { readTlsFiles } from './tls-files.ts'
 import { validate } from './validate.ts'
@@ -73,11 +74,10 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   const data = resolve(directory, config.data)
   const backups = config.backup.directory
   const backup = { ...config.backup, ...(backups && { directory: resolve(directory, backups) }) }
-  if (backup.s3?.secretAccessKeyFile !== undefined)
-    backup.s3 = {
-      ...backup.s3,
-      secretAccessKeyFile: resolve(directory, backup.s3.secretAccessKeyFile),
-    }
+  for (const key of S3_FILE_KEYS) {
+    const file = backup.s3?.[key]
+    if (backup.s3 && file) backup.s3 = { ...backup.s3, [key]: resolve(directory, file) }
+  }
   const { ticketFile } = config.join
   const join = { ...config.join, ...(ticketFile && { ticketFile: resolve(directory, ticketFile) }) }
   if (config.tls === undefined) return { ...config, data, backup, join }
@@ -108,6 +108,16 @@ export function formatConfig(
     mergeSources({ format, file: 'config', text, environment: {}, sets }).values,
     comment,
   )
+}
+
+/**
+ * Returns the text of a generated config with the values of `--set`. Of its comments, only the
+ * first line stays. Throws `ConfigError` for unknown keys.
+ */
+export function withSets(format: ConfigFormat, text: string, sets: readonly string[]): string {
+  if (sets.length === 0) return text
+  const comment = text.slice('# '.length, text.indexOf('\n'))
+  return formatConfig(format, comment, parse(text), sets)
 }
 
 function toYaml(values: unknown, comment: string): string {

@@ -14,6 +14,7 @@ import type { NodeConfig } from './format.ts'
  */
 const RELOADABLE: readonly string[] = [
   'backup.directory',
+  'backup.expected',
   'backup.intervalSeconds',
   'backup.keep',
   'backup.recipients',

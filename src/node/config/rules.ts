@@ -41,14 +41,15 @@ const RULES: readonly Rule[] = [
       fix: 'set links.tcp to true, or use an IPv4 address, a host name, or 0.0.0.0',
     }
   },
-  ({ cluster, node }) => {
-    if (cluster.nodes.includes(node) || cluster.nodes.length === 0) return undefined
+  ({ cluster, node, join }) => {
+    const hasTicket = join.ticket !== undefined || join.ticketFile !== undefined
+    if (cluster.nodes.includes(node) || cluster.nodes.length === 0 || hasTicket) return undefined
     const message = `${node} is not in cluster.nodes`
-    const fix = `use one of ${cluster.nodes.join(', ')}, or add the node with plasma invite and plasma join; to join with this config, remove cluster.nodes and set join.ticketFile`
+    const fix = `use one of ${cluster.nodes.join(', ')}, or add the node with plasma invite and plasma join; to join with this config, set join.ticketFile`
     return { path: ['node'], message, fix }
   },
-  ({ cluster, join: { role = 'voter' } }) => {
-    if (role === 'voter' || cluster.nodes.length === 0) return undefined
+  ({ cluster, node, join: { role = 'voter' } }) => {
+    if (role === 'voter' || !cluster.nodes.includes(node)) return undefined
     const message = `is ${role}, but the nodes in cluster.nodes are voters`
     return { path: ['join', 'role'], message, fix: 'remove it, or remove cluster.nodes' }
   },

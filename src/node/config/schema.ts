@@ -236,6 +236,11 @@ const s3 = z
       .min(1)
       .optional()
       .describe('A file with the secret access key for accessKeyId, relative to this file'),
+    caFile: z
+      .string()
+      .min(1)
+      .optional()
+      .describe("Path to the PEM certificate of the server's CA, if that is a private one"),
     partBytes: integer(5 * MIB, 1024 * MIB)
       .default(16 * MIB)
       .describe(
@@ -243,6 +248,9 @@ const s3 = z
       ),
   })
   .describe('S3-compatible storage in which this node saves backups of the cluster')
+
+/** The keys of `backup.s3` that name files. */
+export const S3_FILE_KEYS = ['secretAccessKeyFile', 'caFile'] as const
 
 const backup = z
   .strictObject({
@@ -271,6 +279,9 @@ const backup = z
     keep: integer(1, 100_000)
       .default(24)
       .describe('Number of backups to keep. Older ones are deleted after a good backup'),
+    expected: flag()
+      .default(true)
+      .describe("Whether this node warns when the cluster's scheduled backups have stopped"),
   })
   .describe('Scheduled backups, which are off unless directory or s3 is set')
 

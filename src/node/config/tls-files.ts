@@ -1,7 +1,8 @@
 /** Reads and validates the files of the `tls` config section. */
 
-import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { createPrivateKey, type X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { certificatesIn } from '../../rpc/certificate-chain.ts'
 import type { Violation } from './problem.ts'
 import type { TlsConfig } from './schema.ts'
 
@@ -44,31 +45,26 @@ export function readTlsFiles(tls: TlsConfig): ReadTls {
 
 /**
  * Reads the CA that issues certificates to joining nodes. Returns the reason if there is none to
- * use.
+ * use. `choose` selects one certificate of a file that has several CAs.
  */
 export function readIssuer(
   tls: Pick<TlsConfig, 'issuerCert' | 'issuerKey'>,
+  choose?: (all: readonly X509Certificate[], key: string) => X509Certificate | undefined,
 ): { readonly cert: string; readonly key: string } | string {
   const { issuerCert, issuerKey } = tls
   if (issuerCert === undefined || issuerKey === undefined) {
     return 'tls.issuerCert and tls.issuerKey are not set'
   }
-  const [cert, certProblem] = readOne('cert', issuerCert, certificatesIn)
+  const [text, certProblem] = readOne('cert', issuerCert, certificatesIn)
   const [key, keyProblem] = readOne('key', issuerKey, createPrivateKey)
   const problem = certProblem ?? keyProblem
   if (problem !== undefined) return problem.message
+  const cert = choose?.(certificatesIn(text), key)?.toString() ?? text
   const [{ ca, publicKey }] = certificatesIn(cert) as [X509Certificate]
   if (!ca || publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1') {
     return `${issuerCert} is not the certificate of a CA with a P-256 key`
   }
   return keyMatches(cert, key) ? { cert, key } : `${issuerKey} is not the key of ${issuerCert}`
-}
-
-/** Parses all certificates in a PEM text. Throws if there is none, or one is malformed. */
-export function certificatesIn(pem: string): X509Certificate[] {
-  const blocks = pem.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs)
-  if (blocks === null) throw new Error('no certificate')
-  return blocks.map((block) => new X509Certificate(block))
 }
 
 type FileKey = 'cert' | 'key' | 'ca'

@@ -19,9 +19,8 @@ import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { type NodeReply, Prober } from '../../net/swarm/prober.ts'
 import { clusterSettings, tuningSettings } from '../cluster/settings.ts'
 import { isLoopback, machineAddresses } from '../config/addresses.ts'
-import { advertisedHosts, certificateProblems } from '../config/certificate-problems.ts'
+import { advertisedHosts, problemsOfTls } from '../config/certificate-problems.ts'
 import type { NodeConfig } from '../config/format.ts'
-import { readTlsFiles } from '../config/tls-files.ts'
 import { type Identity, inspectDataDirectory, lockHolder } from '../disk/data-directory.ts'
 import { NodeError } from '../error.ts'
 import type { StatusReport } from '../telemetry/status-report.ts'
@@ -90,9 +89,7 @@ function nodeFacts(config: NodeConfig): NodeFacts {
     versions: VERSIONS,
     config: { members, settings: clusterSettings(config) },
     tuning: tuningSettings(config),
-    certificateProblems: config.tls
-      ? certificateProblems(readTlsFiles(config.tls).files, advertisedHosts(config), Date.now())
-      : [],
+    certificateProblems: config.tls ? problemsOfTls(config.tls, advertisedHosts(config)) : [],
     linksHost: links.host,
     key: identity?.publicKey ?? '',
     roster: identity?.cluster?.roster,

@@ -15,11 +15,14 @@ import type { ExternalCaller } from '../../runtime/index.ts'
 import { storeBytesIn } from '../../storage/level/directory-size.ts'
 import type { NodeMembership } from '../cluster/membership.ts'
 import { isLoopback } from '../config/addresses.ts'
+import { chainIn, dateProblems } from '../config/certificate-problems.ts'
 import type { NodeConfig } from '../config/format.ts'
+import type { TlsConfig } from '../config/schema.ts'
 import { readIssuer } from '../config/tls-files.ts'
 import { routerTimeoutMs } from '../routers.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { NodeThread } from '../thread.ts'
+import { sharedBackup } from './shared-backup.ts'
 import { sharedConfig, sharingWarnings } from './shared-config.ts'
 
 export interface WelcomeDeps {
@@ -74,7 +77,7 @@ async function reply(
   const hash = inviteHash(application.ticketKey)
   const fields = { invite: inviteId({ hash }), source }
   // Read only for a valid ticket.
-  const issuer = () => config.tls && readIssuer(config.tls)
+  const issuer = () => config.tls && validIssuer(config.tls, spec.tls?.identity.ca)
   const obstacle = () => clusterObstacle(deps, application) ?? tlsObstacle(issuer(), hasCertificate)
   const result = await redeem(redemption, { ...application, hash, obstacle })
   if ('code' in result) {
@@ -93,16 +96,21 @@ async function reply(
   log.info({ ...fields, peer }, 'ticket redeemed')
   const cluster = must(membership.directory.identity.cluster, 'a member has a cluster')
   const found = issuer()
+  const backup = sharedBackup(config)
   const welcome: Welcome = {
     cluster: { name: cluster.name, members: cluster.members, settings: cluster.settings, roster },
-    config: sharedConfig(config),
+    config: [...sharedConfig(config), ...backup.settings],
     exposed: exposedPorts(config),
     tls:
       found === undefined
         ? undefined
         : { ca: spec.tls?.identity.ca, issuer: typeof found === 'string' ? undefined : found },
     dataBytes: await storeBytesIn(spec.storeDirectory),
-    warnings: [...warnings, ...sharingWarnings(config)],
+    warnings: [
+      ...warnings,
+      ...sharingWarnings(config),
+      ...(backup.warning ? [backup.warning] : []),
+    ],
   }
   return { type: 'welcome', welcome }
 }
@@ -116,6 +124,14 @@ function clusterObstacle(
   if (mismatch !== undefined) return rejected(mismatch)
   if (clusterName === spec.cluster) return undefined
   return rejected(`cluster.name is ${clusterName}, but the ticket is for ${spec.cluster}`)
+}
+
+/** Like `readIssuer`, but a CA whose certificates no client would accept is none to use either. */
+function validIssuer(tls: TlsConfig, ca: string | undefined): ReturnType<typeof readIssuer> {
+  const issuer = readIssuer(tls)
+  if (typeof issuer === 'string') return issuer
+  const problems = dateProblems(chainIn({ cert: issuer.cert, ca }), Date.now())
+  return problems.find(({ isInvalid }) => isInvalid)?.detail ?? issuer
 }
 
 function tlsObstacle(

@@ -24,7 +24,7 @@ import {
 } from '../disk/data-directory.ts'
 import { collectFacts } from '../doctor/collect.ts'
 import { NodeError } from '../error.ts'
-import type { OfflineService } from '../offline/service.ts'
+import type { OfflineService, TargetNode } from '../offline/service.ts'
 import { withStoppedNode } from '../offline/stopped-node.ts'
 import { planNewCluster, type StorePlan } from './plan.ts'
 
@@ -32,6 +32,7 @@ export interface ForceOptions {
   readonly bumpRevision: number
   readonly bumpMs: number
   readonly reason: string
+  readonly flags?: TargetNode['flags']
 }
 
 /** What the new cluster would start from. */
@@ -85,7 +86,7 @@ export async function forceNewCluster(
     }
     const plan = await planNewCluster(
       store,
-      { node, incarnation },
+      { node, incarnation, flags: options.flags },
       { services, groups: config.format.groups.map(({ id }) => id) },
     )
     const answers = await askOldMembers(config, old)

@@ -12,8 +12,8 @@ import type { ValueArea } from '../../storage/values/area.ts'
 import type { NodeConfig } from '../config/format.ts'
 
 export interface OfflineService<Config extends NodeConfig = NodeConfig> {
-  /** The options that it adds to `plasma restore`. Their values are in `RestoreTarget.flags`. */
-  readonly restoreOptions?: readonly (readonly [flags: string, description: string])[]
+  /** The options that it adds to `plasma restore` and `plasma recover`. See `TargetNode.flags`. */
+  readonly newClusterFlags?: readonly (readonly [flags: string, description: string])[]
   /** `services` are all those of the node, so that one can extend another. */
   restorer?(target: RestoreTarget<Config>, services: readonly OfflineService[]): Restorer
   /** Returns the rows whose large values a restore writes to files. */
@@ -30,12 +30,13 @@ export interface OfflineService<Config extends NodeConfig = NodeConfig> {
 export interface TargetNode {
   readonly node: NodeName
   readonly incarnation: string
+  /** The values of the command's options, by their names in camel case. */
+  readonly flags?: Readonly<Record<string, unknown>> | undefined
 }
 
 /** The node into whose store a backup is restored. */
 export interface RestoreTarget<Config extends NodeConfig = NodeConfig> extends TargetNode {
   readonly config: Config
-  readonly flags: Readonly<Record<string, unknown>>
 }
 
 export interface TimestampBump {
@@ -97,7 +98,7 @@ export interface ServiceRecovery {
   readonly fields: object
   readonly warnings: readonly string[]
   /** Shows what the survivor holds. */
-  print(out: Printer): void
+  print?(out: Printer): void
   /** Returns the records to write to the system group. It is called at most once. */
   finish(bump: TimestampBump): readonly RowWrite[]
   /**

@@ -59,7 +59,8 @@ export async function restoreBackup(
   read: BackupPass,
   options: ForceOptions & {
     readonly allowIncomplete?: boolean
-    readonly flags?: RestoreTarget['flags']
+    /** Does everything except to write. */
+    readonly isDryRun?: boolean
     /** Is called once the data directory is locked, before any data is written. */
     onLocked?(): void
   },
@@ -69,8 +70,17 @@ export async function restoreBackup(
   const { data: path, cluster } = config
   checkRestorable(path)
   for (const other of configs) if (other !== config) checkJoinable(other.data)
+  const node = nodeName(config.node)
+  const clusterId = randomBytes(8).toString('hex')
+  const convert = (incarnation: string) =>
+    converterOf({ config, node, incarnation, flags: options.flags }, services, {
+      ...options,
+      clusterId,
+    })
+  const rehearsal = options.isDryRun ? convert('') : undefined
   const verified = await read('verify', (record) => {
     if (record.type === 'header') checkSettings(config, record)
+    rehearsal?.add(record)
   })
   const { defects } = verified.manifest
   if (defects.length > 0 && !options.allowIncomplete) {
@@ -78,41 +88,50 @@ export async function restoreBackup(
       `the backup is incomplete (${describeDefects(defects)}); use another, or pass --allow-incomplete`,
     )
   }
+  if (rehearsal !== undefined) {
+    rehearsal.finish(verified)
+    return { config, clusterId, backup: verified, reports: rehearsal.reports() }
+  }
 
-  const clusterId = randomBytes(8).toString('hex')
-  const node = nodeName(config.node)
   createPrivateFiles(config)
   const identity = beginRestore({ path, clusterName: cluster.name, node }, clusterId)
   try {
     options.onLocked?.()
-    const target = { config, node, incarnation: identity.incarnation, flags: options.flags ?? {} }
-    const restorers = services.flatMap((service) => service.restorer?.(target, services) ?? [])
-    const contents = new RestoredContents(
-      { node, groups: replicatedGroups(config, undefined) },
-      restorers,
-    )
+    const converter = convert(identity.incarnation)
     const areas = services.flatMap((service) => service.restoredArea ?? [])
     const write = async (store: Store): Promise<void> => {
       const commit = (ops: readonly StoreOp[]) => promisify(store.commit.bind(store))(ops)
-      const backup = await read('write', (record) => commit(contents.add(record)))
+      const backup = await read('write', (record) => commit(converter.add(record)))
       if (backup.sha256 !== verified.sha256) {
         throw new NodeError('the backup changed during the restore; run plasma restore again')
       }
-      await commit(contents.finish(backup, { ...options, clusterId, nowMs: Date.now() }))
+      await commit(converter.finish(backup))
     }
     await withStore(config, write, areas).catch((error: Error) => {
       if (!isStoreError(error)) throw error
       throw new NodeError(`${path} cannot be written (${error.message}); fix that, and try again`)
     })
     writeFormat(path, { ...identity, restore: { clusterId, isFinished: true } })
-    return {
-      config,
-      clusterId,
-      backup: verified,
-      reports: restorers.flatMap((each) => each.report?.() ?? []),
-    }
+    return { config, clusterId, backup: verified, reports: converter.reports() }
   } finally {
     releaseDataDirectory(path)
+  }
+}
+
+/** Returns the functions that turn the records of a backup into the rows of the target's store. */
+function converterOf(
+  target: RestoreTarget,
+  services: readonly OfflineService[],
+  completion: ForceOptions & { readonly clusterId: string },
+) {
+  const restorers = services.flatMap((service) => service.restorer?.(target, services) ?? [])
+  const groups = replicatedGroups(target.config, undefined)
+  const contents = new RestoredContents({ node: target.node, groups }, restorers)
+  return {
+    add: (record: BackupRecord) => contents.add(record),
+    finish: (backup: BackupSummary) =>
+      contents.finish(backup, { ...completion, nowMs: Date.now() }),
+    reports: () => restorers.flatMap((each) => each.report?.() ?? []),
   }
 }
 

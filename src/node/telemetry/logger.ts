@@ -15,6 +15,7 @@ import {
 import { type DestinationStream, destination, pino, stdSerializers } from 'pino'
 import type { Log, LogLevel, Meter } from '../../base/ports.ts'
 import { LOG_BUFFER_BYTES, openStandardOutput } from './log-writer.ts'
+import { RecentLines } from './recent-lines.ts'
 
 export interface LoggerOptions {
   readonly level: LogLevel
@@ -55,7 +56,31 @@ const optionsOf = ({ level, node, shard }: LoggerOptions) => ({
  * output and the process's listeners belong to that program.
  */
 export const openEmbeddedLogger = (options: LoggerOptions): Log =>
-  pino(optionsOf(options), destination(STANDARD_ERROR))
+  openOn(options, () => destination(STANDARD_ERROR))
+
+const RECENT = new WeakMap<Log, RecentLines>()
+
+/**
+ * Returns the latest lines of a logger from this file. The main thread's has those of all threads.
+ */
+export const recentLines = (log: Log): string[] => RECENT.get(log)?.all ?? []
+
+/** `open` returns the destination. It must pass the lines of other threads to `remember`. */
+function openOn(
+  options: LoggerOptions,
+  open: (remember: (line: string) => void) => DestinationStream,
+): Log {
+  const recent = new RecentLines()
+  const stream = open((line) => recent.add(line))
+  const log = pino(optionsOf(options), {
+    write(line) {
+      if (options.shard === undefined) recent.add(line)
+      stream.write(line)
+    },
+  })
+  RECENT.set(log, recent)
+  return log
+}
 
 /**
  * Call once per thread, on the main thread before any worker starts. Logging never blocks and never
@@ -63,9 +88,8 @@ export const openEmbeddedLogger = (options: LoggerOptions): Log =>
  */
 export function openLogger(options: LoggerOptions): Log {
   const { node, meter } = options
-  const log = pino(
-    optionsOf(options),
-    isMainThread ? mainDestination(node, meter) : workerDestination(),
+  const log = openOn(options, (remember) =>
+    isMainThread ? mainDestination(node, meter, remember) : workerDestination(),
   )
   // Node's own listener prints to standard error, which blocks on a stopped terminal or a stalled
   // volume.
@@ -74,7 +98,11 @@ export function openLogger(options: LoggerOptions): Log {
   return log
 }
 
-function mainDestination(node: string, meter: Meter): DestinationStream {
+function mainDestination(
+  node: string,
+  meter: Meter,
+  remember: (line: string) => void,
+): DestinationStream {
   meter.count(DROPPED, 0)
   const writer = openStandardOutput({
     base: { node },
@@ -88,6 +116,7 @@ function mainDestination(node: string, meter: Meter): DestinationStream {
     Atomics.sub(shared, IN_TRANSIT, Buffer.byteLength(line))
     const overflowed = Atomics.exchange(shared, OVERFLOWED, 0)
     if (overflowed > 0) writer.countDropped(overflowed)
+    remember(line)
     writer.write(line)
   }
   const channel = openChannel(receive)

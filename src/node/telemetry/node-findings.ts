@@ -14,8 +14,6 @@ import {
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { compactionDebtOf, OVERLOADED_DEBT } from '../../storage/compaction-debt.ts'
 import type { StoreStats } from '../../storage/store.ts'
-import type { BackupAge } from '../backup/schedule.ts'
-import type { CertificateProblem } from '../config/certificate-problems.ts'
 import type { NodeSpec } from '../spec.ts'
 import { findingsInReports } from './report-findings.ts'
 import type { GroupReport, ShardReport } from './status-report.ts'
@@ -27,10 +25,8 @@ export interface FindingSources {
   readonly external: Pick<ExternalCaller, 'send' | 'nowMs'>
   shardReports(): Promise<readonly ShardReport[]>
   disk(): Pick<StoreStats, 'levelZeroFiles'>
-  ofServices(shards: readonly ShardReport[]): readonly Finding[]
-  certificateProblems(): readonly CertificateProblem[]
-  /** Undefined if this node takes no backups. */
-  backupAge(): BackupAge | undefined
+  /** Returns those of the node's services, certificates and backups. */
+  ofParts(shards: readonly ShardReport[]): readonly Finding[]
 }
 
 /**
@@ -64,8 +60,8 @@ export class NodeFindings {
     const present = [
       ...ofLeaders(node, groups),
       ...findingsInReports(node, shards, !spec.sync),
-      ...ofProcess(this.#sources),
-      ...this.#sources.ofServices(shards),
+      ...ofStore(this.#sources),
+      ...this.#sources.ofParts(shards),
     ]
     const nowMs = external.nowMs()
     this.#sinceMs = new Map(present.map(keyOf).map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
@@ -95,7 +91,7 @@ function* ofLeaders(node: string, groups: readonly GroupReport[]): Generator<Fin
 /** A lower compaction debt is part of any large load, and still allows megabytes per second. */
 const NOTICEABLE_DEBT = 3
 
-function* ofProcess(sources: FindingSources): Generator<Finding> {
+function* ofStore(sources: FindingSources): Generator<Finding> {
   const { tree } = sources.spec
   const { node } = tree
   const debt = compactionDebtOf(sources.disk())
@@ -107,20 +103,6 @@ function* ofProcess(sources: FindingSources): Generator<Finding> {
         ? 'its store cannot compact as fast as clients write, so it refuses writes for moments'
         : 'its store cannot compact as fast as clients write, so writes to its regions are slowed down',
     )
-  const [problem] = sources.certificateProblems()
-  if (problem)
-    yield findingOf(
-      problem.isInvalid ? 'certificate-invalid' : 'certificate',
-      node,
-      `its ${problem.message}: ${problem.detail}`,
-      problem.fix,
-    )
-  const backup = sources.backupAge()
-  if (backup === undefined) return
-  const text = Number.isFinite(backup.ageMs)
-    ? `its last good backup is ${formatAge(backup.ageMs)} old`
-    : 'it has no good backup yet'
-  yield findingOf(backup.isOverdue ? 'backup-old' : 'backup', node, text)
 }
 
 export function formatAge(ms: number): string {

@@ -6,6 +6,7 @@ import type { MetricsRegistry } from '../../base/metrics-registry.ts'
 import type { ActorInfo, ShardInfo } from '../../runtime/inspect.ts'
 import { isListenerThread, isUserThread } from '../../runtime/placement.ts'
 import type { ReadyShard } from '../../runtime/threads/deps.ts'
+import { PROFILE, recordProfile } from '../diagnostics/profiler.ts'
 import { monitorEventLoopLag } from './event-loop-lag.ts'
 import type { GroupReport, ShardReport } from './status-report.ts'
 
@@ -18,7 +19,8 @@ export const DRAIN_METRICS = 'readings'
 type DescribeMore = (info: ShardInfo) => Partial<ShardReport>
 
 /**
- * Serves a shard's report and metrics to the main thread. Returns a function that stops measuring.
+ * Serves a shard's report, metrics and profiles to the main thread. Returns a function that stops
+ * measuring.
  */
 export function serveTelemetry(
   ready: ReadyShard,
@@ -27,6 +29,7 @@ export function serveTelemetry(
 ): () => void {
   ready.serve(REPORT, () => shardReport(ready, describeMore))
   ready.serve(DRAIN_METRICS, () => meter.drain())
+  ready.serve(PROFILE, (durationMs) => recordProfile(durationMs as number))
   return monitorEventLoopLag(meter, ready.platform.shard)
 }
 

@@ -34,6 +34,8 @@ export interface ShardReport {
   readonly fallen: readonly string[]
   /** Client connections on this thread. */
   readonly connections: number
+  /** Those with a client certificate, by the ID of its CA. Present if the config has `tls.ca`. */
+  readonly connectionsByCa?: Readonly<Record<string, number>> | undefined
   readonly groups: readonly GroupReport[]
   /** The FlareDB peers on this thread, and how many of them are leaders. */
   readonly regions: { readonly peers: number; readonly leaders: number }

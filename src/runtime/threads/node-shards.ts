@@ -76,6 +76,8 @@ export class NodeShards implements LinkEvents {
   readonly #users = new Map<number, UserShard>()
   /** The unanswered requests of `poll` to those threads, by name and shard. */
   readonly #polls = new Map<string, Promise<void>>()
+  /** The latest call of `announce` for each name. */
+  readonly #announcements = new Map<string, object>()
   readonly #mesh: Mesh
   readonly #main: ShardRunner
   #links: Links | undefined
@@ -216,6 +218,21 @@ export class NodeShards implements LinkEvents {
   }
 
   /**
+   * Like `requestServers`, for a value that no such shard may miss. A thread that is just starting
+   * has neither the value nor a handler, so this repeats the request until all have accepted it, or
+   * a later value has replaced it. Resolves after the first attempt.
+   */
+  async announce(name: string, data: unknown): Promise<void> {
+    const announcement = {}
+    this.#announcements.set(name, announcement)
+    const responses = await this.requestServers(name, data)
+    if (responses.every(({ ok }) => ok)) return
+    setTimeout(() => {
+      if (this.#announcements.get(name) === announcement) void this.announce(name, data)
+    }, POLL_MS).unref()
+  }
+
+  /**
    * Like `requestAll`, but waits only briefly for a user thread or the listener thread, whose
    * response may therefore come after the promise has resolved. Until it does, that thread is not
    * asked again.
@@ -254,6 +271,7 @@ export class NodeShards implements LinkEvents {
    * closes the store.
    */
   async stop(): Promise<void> {
+    this.#announcements.clear()
     await this.closeServers()
     await Promise.all([...this.#users.values()].map((user) => user.stop()))
     await Promise.all([...this.#supervisors.values()].map((supervisor) => supervisor.stop()))

@@ -5,7 +5,7 @@ import { FLARE_OPTIONS } from '../../actors/flaredb/options.ts'
 import type { ConfigWith } from '../../node/config/format.ts'
 import { flag, integer, MIB, sized } from '../../node/config/values.ts'
 
-const label = z.string().regex(/^[A-Za-z0-9._/-]{1,31}=[A-Za-z0-9._/-]{1,31}$/, {
+const label = z.string().regex(/^[A-Za-z0-9._/-]{1,31}=[A-Za-z0-9._/-]{0,31}$/, {
   error: 'must be a name and a value, like zone=east-1',
 })
 
@@ -14,6 +14,8 @@ const flare = z.strictObject({
   labels: z
     .array(label)
     .max(16, { error: 'may have at most 16 labels' })
+    // A value from the environment, such as a pod's zone, may be empty.
+    .overwrite((labels) => labels.filter((each) => !each.endsWith('=')))
     .default([])
     .describe(
       'The failure domains of this node from the largest to the smallest, such as [zone=east-1, rack=7]. Replicas are spread over them in that order',

@@ -116,7 +116,7 @@ describe('a node that missed AuthEnable', () => {
         .map(({ method }) => method.name)
         .sort()
         .join(),
-      'Defragment,Hash,HashKV,Leader,LeaseKeepAlive,Observe,Range,Snapshot,Txn,Watch',
+      'Defragment,GetClusterDiagnostics,GetNodeDiagnostics,Hash,HashKV,Leader,LeaseKeepAlive,Observe,Range,Snapshot,Txn,Watch',
     )
     for (const call of admitted) assert.equal(call.checkResponse?.(), undefined)
 

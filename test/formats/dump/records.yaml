@@ -594,6 +594,9 @@ owner of a lease: { (sample): a b/c|7LwiRMFPjvVsOa2U5QHLVO }
 replaced keys:
   (sample): { (key): keys-replaced, (value): "0x0193a2743102a27433" }
   (schemas): [ { clusterId: text 16, version: count, key: text 64 } ]
+revoked certificates:
+  (sample): { (key): revoked-certificates, (value): "0x019193a27431a2743203" }
+  (schemas): [ { (list 1000): { id: text 16, holder: text 100, revokedMs: count } } ]
 roster:
   (sample):
     (key): membership/roster
@@ -616,4 +619,16 @@ roster:
       removed: { (list 256): { id: text 16, name: text 256, key: text 64 } }
       secretAdmits: bool
       clusterVersion: count
+scheduled backups:
+  (sample):
+    (key): backups
+    (value): "0x0197a27431020392a274340592a274360791a2743891a27439"
+  (schemas):
+    - clusterId: text 16
+      sinceMs: count
+      intervalMs: count
+      last: { (optional): { node: text 256, startedMs: count } }
+      claim: { (optional): { node: text 256, untilMs: count } }
+      waiting: { (list 64): text 256 }
+      unchecked: { (list 64): text 1024 }
 "workflow: digest of an input": { (sample): { (hash): 94j0wf79qv8, (shape): { (a): {}, (b): { (c): {} } } } }

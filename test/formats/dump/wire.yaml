@@ -1057,6 +1057,12 @@
         clusterVersion: count
     (reply): nothing
     (error): never
+(actor node-diagnostics):
+  (placement): main system
+  (request get-diagnostics):
+    (body): { id: text 32, profileMs: count }
+    (reply): { report: { (optional): bytes 3145728 } }
+    (error): never
 (actor node-health-monitor):
   (placement): key system
   (message findings):

@@ -15,6 +15,7 @@ import {
 import { newApiKey, parseApiKey } from '../../../src/api/iam/tokens/opaque-tokens.ts'
 import * as tokens from '../../../src/api/iam/tokens/records.ts'
 import { INVITES_KEY, invitesRecord } from '../../../src/api/membership/invite-store.ts'
+import { REVOCATIONS_KEY, revocationsRecord } from '../../../src/api/membership/revocations.ts'
 import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import { signCheckpoint } from '../../../src/core/access/hash-chain.ts'
@@ -49,6 +50,7 @@ import {
 import { recordInput } from '../../../src/durable/workflows/inputs.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
 import { keyOfSecret, seal, secretFingerprint, unseal } from '../../../src/formats/secret-keys.ts'
+import { BACKUPS_KEY, backupsRecord } from '../../../src/node/backup/ledger.ts'
 import { Section } from '../section.ts'
 import { counting, secret, value } from './values.ts'
 
@@ -64,6 +66,8 @@ function row<T>(name: string, key: string, codec: RecordCodec<T>): void {
 
 row('roster', ROSTER_KEY, rosterRecord)
 row('invites', INVITES_KEY, invitesRecord)
+row('scheduled backups', BACKUPS_KEY, backupsRecord)
+row('revoked certificates', REVOCATIONS_KEY, revocationsRecord)
 row('deployments', deploy.RECORD_KEY, deploy.deploymentsRecord)
 row('deployed kinds', deploy.MANIFEST_KEY, deploy.manifestRecord)
 row('replaced keys', KEYS_REPLACED_KEY, keysReplacedRecord)

@@ -24,6 +24,7 @@ import { generateKeyPair } from '../../../src/node/backup/encryption.ts'
 import { readBackupFile } from '../../../src/node/backup/file.ts'
 import { BackupSchedule } from '../../../src/node/backup/schedule.ts'
 import { accessKeyIn, NEEDS_MINIO, startMinio } from '../../support/minio.ts'
+import { SOLE_NODE } from './sole-node.ts'
 
 const MIB = 1024 * 1024
 const HOUR_MS = 3_600_000
@@ -91,7 +92,9 @@ async function setUp(t: TestContext, recipients: readonly string[]) {
       destination,
       intervalMs: HOUR_MS,
       keep: 1,
-      prefix: () => 'demo_c1_n1_',
+      node: 'n1',
+      ledger: SOLE_NODE,
+      prefix: () => 'demo_c1_',
       nowMs: () => nowMs,
       log: NOOP_LOG,
       meter,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import {
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -23,6 +24,7 @@ import { directoryDestination } from '../../../src/node/backup/directory-destina
 import { encrypting, generateKeyPair } from '../../../src/node/backup/encryption.ts'
 import { readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import { BackupSchedule, type ScheduleOptions } from '../../../src/node/backup/schedule.ts'
+import { SOLE_NODE } from './sole-node.ts'
 
 const HOUR_MS = 3_600_000
 const HEADER = {
@@ -98,7 +100,9 @@ function scheduleIn(
       }),
       intervalMs: HOUR_MS,
       keep: 2,
-      prefix: () => 'demo_c1_n1_',
+      node: 'n1',
+      ledger: SOLE_NODE,
+      prefix: () => 'demo_c1_',
       async *take() {
         for await (const bytes of state.source()) yield { bytes }
       },
@@ -110,6 +114,7 @@ function scheduleIn(
   let schedule = create()
   return {
     state,
+    undeleted: () => schedule.state?.undeleted,
     restart: () => {
       schedule = create()
     },
@@ -117,8 +122,7 @@ function scheduleIn(
     async tickAfter(ms: number) {
       state.nowMs += ms
       await schedule.tick()
-      const { gauges, counters } = meter.snapshot()
-      return [gauges[0]?.[1], counters[0]?.[1]]
+      return [(schedule.state?.ageMs ?? 0) / 1000, meter.snapshot().counters[0]?.[1]]
     },
   }
 }
@@ -148,6 +152,38 @@ test('a backup that the storage accepts but drops is a failure, and deletes no o
   assert.deepEqual(readdirSync(directory), [named('000100')])
 })
 
+test('a backup that the storage has changed is removed, and deletes no older one', async (t) => {
+  const directory = tempDirectory(t)
+  const options = { directory, recipients: [], data: tmpdir(), reservedBytes: () => 0 }
+  const destination = directoryDestination(options)
+  const { tickAfter } = scheduleIn(directory, { destination, keep: 1 })
+  for (const ms of [0, 60_000]) await tickAfter(ms)
+  destination.save = async (name, take, onStored) => {
+    const summary = await directoryDestination(options).save(name, take, onStored)
+    writeFileSync(join(directory, name), readFileSync(join(directory, name)).reverse())
+    return summary
+  }
+  assert.deepEqual(await tickAfter(HOUR_MS), [3600, 1])
+  assert.deepEqual(readdirSync(directory), [named('000100')])
+})
+
+test('a file that cannot be deleted is reported, and the others are deleted', async (t) => {
+  const directory = tempDirectory(t)
+  mkdirSync(join(directory, named('000001')))
+  writeFileSync(join(directory, named('000002')), '')
+  const { tickAfter, undeleted } = scheduleIn(directory, { keep: 1 })
+  assert.deepEqual(await tickAfter(2 * HOUR_MS), [0, 0])
+  assert.deepEqual(readdirSync(directory), [named('000001'), named('020000')])
+  assert.deepEqual(undeleted(), [named('000001')])
+})
+
+test('with a key, a backup that is not encrypted is refused', async (t) => {
+  const path = join(tempDirectory(t), 'a')
+  await saveBackupFile(path, backup(), { overwrite: false })
+  const access = { keyFile: (await generateKeyPair()).identity }
+  await assert.rejects(readBackupFile(path, undefined, undefined, access), /is not encrypted/)
+})
+
 test('an encrypted backup fails if a write has failed while the source was idle', {
   timeout: 30_000,
 }, async () => {
@@ -163,16 +199,20 @@ test('an encrypted backup fails if a write has failed while the source was idle'
   )
 })
 
-test('retention deletes only its own files, and only after a good backup', async (t) => {
+test('retention deletes only the files of its cluster, and only after a good backup', async (t) => {
   const directory = tempDirectory(t)
   const others = [
     'demo_c0_n1_20200101T000000Z.backup',
-    'demo_c1_n2_20200101T000000Z.backup',
-    'demo_c1_n2_20200101T000000Z.backup.0a1b.part',
     `${named('000001')}.gz`,
     'demo_c1_n1_notes.part',
   ]
-  const own = [named('000001'), named('000002'), named('000003')]
+  const own = [
+    'demo_c1_n2_20200101T000000Z.backup',
+    'demo_c1_n2_20200101T000000Z.backup.0a1b.part',
+    named('000001'),
+    named('000002'),
+    named('000003'),
+  ]
   for (const name of [...others, ...own, `${named('000004')}.0a1b.part`])
     writeFileSync(join(directory, name), '')
   const { state, tickAfter } = scheduleIn(directory)

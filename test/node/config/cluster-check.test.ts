@@ -88,3 +88,18 @@ test('a layout that survives less than it seems to gets a warning', () => {
   assert.deepEqual(onN2('flare.labels=[]').warnings, ['n2 flare.labels'])
   assert.deepEqual(onN2('raft.tickMs=50').warnings, ['n2 raft.tickMs'])
 })
+
+test('configs that could not restore their cluster get a warning', () => {
+  assert.deepEqual(
+    check((node) => (node <= 3 ? ['cluster.nodes=[n1, n2, n3, n9]'] : [])).warnings,
+    ['n1 cluster.nodes'],
+  )
+  assert.deepEqual(check(() => ['cluster.nodes=[]']).warnings, ['n1 cluster.nodes'])
+})
+
+test('nodes that share their backups should keep and encrypt them alike', () => {
+  const keeping = (directory: (node: number) => string) =>
+    check((node) => [`backup.directory=${directory(node)}`, `backup.keep=${node === 2 ? 1 : 9}`])
+  assert.deepEqual(keeping(() => '/shared').warnings, ['n2 backup.keep'])
+  assert.deepEqual(keeping((node) => `/own/${node}`).warnings, [])
+})

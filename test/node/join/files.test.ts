@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -22,6 +22,7 @@ import { loadConfig } from '../../../src/node/config/load.ts'
 import type { TlsConfig } from '../../../src/node/config/schema.ts'
 import { readIssuer, readTlsFiles } from '../../../src/node/config/tls-files.ts'
 import { ticketContacts } from '../../../src/node/join/contacts.ts'
+import { sharedBackup } from '../../../src/node/join/shared-backup.ts'
 import { sharedConfig } from '../../../src/node/join/shared-config.ts'
 import { fixedRoster } from '../../support/roster.ts'
 import { format, type PlasmaConfig } from '../../support/services.ts'
@@ -51,7 +52,7 @@ async function joinFrom(
   const directory = mkdtempSync(join(root, name))
   const welcome = {
     cluster: { name: 'demo', members: ['a'], settings: [], roster },
-    config: sharedConfig(member),
+    config: [...sharedConfig(member), ...sharedBackup(member).settings],
     exposed: { client: true, http: false },
     tls: { ca: readTlsFiles(tlsOf(member)).files.ca, issuer: issuerOf(member) },
     dataBytes: 0,
@@ -189,4 +190,19 @@ it('progress is the received share of a snapshot, and then the applied share of 
     return progressOf({ node: 'b', links: [link] }, { members }, 1000).share
   }
   assert.deepEqual([0, 5, 10].map(shareAt), [0.25, 0.5, 0.99])
+})
+
+it('a joiner inherits a bucket with its files, but no directory', async () => {
+  writeFileSync(join(root, 'secret'), 'of the bucket\n')
+  const s3 = ['url=s3://b/p', 'accessKeyId=id', 'secretAccessKeyFile=secret']
+  const member = load(join(root, 'a.yaml'), ...s3.map((set) => `backup.s3.${set}`), 'backup.keep=3')
+  const { backup } = await joinFrom(member, 'b')
+  const file = backup.s3?.secretAccessKeyFile ?? ''
+  assert.deepEqual([backup.s3?.url, backup.keep], ['s3://b/p', 3])
+  assert.deepEqual([readFileSync(file, 'utf8'), statSync(file).mode & 0o77], ['of the bucket\n', 0])
+  const own = (await joinFrom(member, 'c', 'backup.directory=own')).backup
+  assert.deepEqual([own.s3, own.keep], [undefined, 3])
+  const local = load(join(root, 'a.yaml'), 'backup.directory=/backups')
+  assert.equal((await joinFrom(local, 'd')).backup.directory, undefined)
+  assert.match(sharedBackup(local).warning ?? '', /takes no backups/)
 })

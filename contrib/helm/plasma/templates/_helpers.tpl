@@ -18,6 +18,12 @@ cluster: { name: {{ quote .Release.Name }} }
 node: ${POD_NAME}
 data: /var/lib/plasma/data
 access: iam
+join: { ticketFile: "/etc/plasma-tickets/${POD_NAME}" }
+{{- $labels := dig "flare" "labels" (list) .Values.config }}
+{{- if not (regexMatch "(^|,)zone=" (join "," $labels)) }}
+# A label without a value is ignored, as on a machine without a zone.
+flare: { labels: {{ prepend $labels "zone=${POD_ZONE:-}" | toJson }} }
+{{- end }}
 client: { host: {{ quote .Values.listenHost }}, port: 2379, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
 http: { host: {{ quote .Values.listenHost }}, port: 8081, advertise: "${POD_NAME}.{{ include "plasma.domain" . }}" }
 {{- if .Values.config.users }}
@@ -74,6 +80,7 @@ volumeMounts:
   - { name: data, mountPath: /var/lib/plasma }
   - { name: config, mountPath: /etc/plasma }
   - { name: tls, mountPath: /etc/plasma-tls }
+  - { name: tickets, mountPath: /etc/plasma-tickets }
   - { name: tmp, mountPath: /tmp }
   {{- if .Values.backups.claim }}
   - { name: backups, mountPath: /backups }
@@ -94,6 +101,9 @@ env:
   configMap: { name: {{ .Release.Name }} }
 - name: tls
   secret: { secretName: {{ include "plasma.tlsSecret" . }} }
+# A pod that joins, or replaces a member, has its ticket under its own name.
+- name: tickets
+  secret: { secretName: {{ .Release.Name }}-tickets, optional: true }
 # For effects. The node needs none.
 - name: tmp
   emptyDir: {}

@@ -51,6 +51,10 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            # Kubernetes copies this label from the pod's machine, by default since version 1.35.
+            - name: POD_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             # Not a value of the chart, because a rolling update while a member is down would cost the quorum.
             - name: REJOIN
               valueFrom:

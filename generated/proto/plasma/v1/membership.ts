@@ -163,6 +163,51 @@ export interface RevokeInviteResponse {
   readonly invite: Invite | undefined;
 }
 
+export interface RevokeCertificateRequest {
+  /** The first 16 hexadecimal digits of the SHA-256 of its SubjectPublicKeyInfo, in lower case. */
+  readonly id: string;
+  /** A note on whom it names, such as `user/ada`. The first 100 characters are kept. */
+  readonly holder: string;
+}
+
+export interface RevokedCertificate {
+  readonly id: string;
+  readonly holder: string;
+  /** Unix milliseconds. */
+  readonly revokedMs: bigint;
+}
+
+export interface ListRevokedCertificatesRequest {
+}
+
+export interface ListRevokedCertificatesResponse {
+  readonly certificates: readonly RevokedCertificate[];
+}
+
+export interface GetClusterDiagnosticsRequest {
+}
+
+export interface ClusterDiagnostics {
+  /** The serving node. */
+  readonly node: string;
+  readonly nodes: readonly string[];
+  /** JSON, whose format may change with any release. */
+  readonly report: string;
+}
+
+export interface GetNodeDiagnosticsRequest {
+  readonly node: string;
+  /** How long to profile each thread: at most 30, or 0 for no profiles. */
+  readonly profileSeconds: number;
+}
+
+export interface NodeDiagnostics {
+  /** JSON that is compressed with gzip. Its format may change with any release. */
+  readonly report: Uint8Array;
+  /** Why there is no report, or empty. */
+  readonly failure: string;
+}
+
 export interface GetUpgradeStatusRequest {
 }
 
@@ -1411,6 +1456,432 @@ export const RevokeInviteResponse: MessageFns<RevokeInviteResponse> = {
   },
 };
 
+function createBaseRevokeCertificateRequest(): RevokeCertificateRequest {
+  return { id: "", holder: "" };
+}
+
+export const RevokeCertificateRequest: MessageFns<RevokeCertificateRequest> = {
+  encode(message: RevokeCertificateRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.holder !== "") {
+      writer.uint32(18).string(message.holder);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevokeCertificateRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevokeCertificateRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRevokedCertificate(): RevokedCertificate {
+  return { id: "", holder: "", revokedMs: 0n };
+}
+
+export const RevokedCertificate: MessageFns<RevokedCertificate> = {
+  encode(message: RevokedCertificate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.holder !== "") {
+      writer.uint32(18).string(message.holder);
+    }
+    if (message.revokedMs !== 0n) {
+      if (BigInt.asUintN(64, message.revokedMs) !== message.revokedMs) {
+        throw new globalThis.Error("value provided for field message.revokedMs of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.revokedMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevokedCertificate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevokedCertificate() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.revokedMs = reader.uint64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListRevokedCertificatesRequest(): ListRevokedCertificatesRequest {
+  return {};
+}
+
+export const ListRevokedCertificatesRequest: MessageFns<ListRevokedCertificatesRequest> = {
+  encode(_: ListRevokedCertificatesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListRevokedCertificatesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListRevokedCertificatesRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListRevokedCertificatesResponse(): ListRevokedCertificatesResponse {
+  return { certificates: [] };
+}
+
+export const ListRevokedCertificatesResponse: MessageFns<ListRevokedCertificatesResponse> = {
+  encode(message: ListRevokedCertificatesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.certificates) {
+      RevokedCertificate.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListRevokedCertificatesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListRevokedCertificatesResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.certificates.push(RevokedCertificate.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetClusterDiagnosticsRequest(): GetClusterDiagnosticsRequest {
+  return {};
+}
+
+export const GetClusterDiagnosticsRequest: MessageFns<GetClusterDiagnosticsRequest> = {
+  encode(_: GetClusterDiagnosticsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetClusterDiagnosticsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetClusterDiagnosticsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClusterDiagnostics(): ClusterDiagnostics {
+  return { node: "", nodes: [], report: "" };
+}
+
+export const ClusterDiagnostics: MessageFns<ClusterDiagnostics> = {
+  encode(message: ClusterDiagnostics, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== "") {
+      writer.uint32(10).string(message.node);
+    }
+    for (const v of message.nodes) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.report !== "") {
+      writer.uint32(26).string(message.report);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClusterDiagnostics {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClusterDiagnostics() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.node = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodes.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.report = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetNodeDiagnosticsRequest(): GetNodeDiagnosticsRequest {
+  return { node: "", profileSeconds: 0 };
+}
+
+export const GetNodeDiagnosticsRequest: MessageFns<GetNodeDiagnosticsRequest> = {
+  encode(message: GetNodeDiagnosticsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== "") {
+      writer.uint32(10).string(message.node);
+    }
+    if (message.profileSeconds !== 0) {
+      writer.uint32(16).uint32(message.profileSeconds);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetNodeDiagnosticsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetNodeDiagnosticsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.node = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.profileSeconds = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNodeDiagnostics(): NodeDiagnostics {
+  return { report: NO_BYTES, failure: "" };
+}
+
+export const NodeDiagnostics: MessageFns<NodeDiagnostics> = {
+  encode(message: NodeDiagnostics, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.report.length !== 0) {
+      writer.uint32(10).bytes(message.report);
+    }
+    if (message.failure !== "") {
+      writer.uint32(18).string(message.failure);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeDiagnostics {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeDiagnostics() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.report = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.failure = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseGetUpgradeStatusRequest(): GetUpgradeStatusRequest {
   return {};
 }
@@ -1765,6 +2236,42 @@ export const MembershipDefinition = {
       responseStream: false,
       options: {},
     },
+    /** Makes all nodes refuse a client's or a node's TLS certificate. It cannot be undone. */
+    revokeCertificate: {
+      name: "RevokeCertificate",
+      requestType: RevokeCertificateRequest as typeof RevokeCertificateRequest,
+      requestStream: false,
+      responseType: RevokedCertificate as typeof RevokedCertificate,
+      responseStream: false,
+      options: {},
+    },
+    /** Lists the revoked certificates, oldest first. */
+    listRevokedCertificates: {
+      name: "ListRevokedCertificates",
+      requestType: ListRevokedCertificatesRequest as typeof ListRevokedCertificatesRequest,
+      requestStream: false,
+      responseType: ListRevokedCertificatesResponse as typeof ListRevokedCertificatesResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Names all nodes, and reports the cluster's health for `plasma bug-report`. It also works without a quorum. */
+    getClusterDiagnostics: {
+      name: "GetClusterDiagnostics",
+      requestType: GetClusterDiagnosticsRequest as typeof GetClusterDiagnosticsRequest,
+      requestStream: false,
+      responseType: ClusterDiagnostics as typeof ClusterDiagnostics,
+      responseStream: false,
+      options: {},
+    },
+    /** Fetches one node's part of a bug report over the links. It also works without a quorum. */
+    getNodeDiagnostics: {
+      name: "GetNodeDiagnostics",
+      requestType: GetNodeDiagnosticsRequest as typeof GetNodeDiagnosticsRequest,
+      requestStream: false,
+      responseType: NodeDiagnostics as typeof NodeDiagnostics,
+      responseStream: false,
+      options: {},
+    },
     /** Reports the cluster version and the members' releases. It also works without a quorum. */
     getUpgradeStatus: {
       name: "GetUpgradeStatus",
@@ -1790,3 +2297,5 @@ interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }
+
+const NO_BYTES = new Uint8Array(0);

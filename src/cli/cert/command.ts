@@ -1,20 +1,20 @@
 /**
  * `plasma cert`: issues and renews certificates with the CAs that `plasma init --tls` has made. The
  * node CA signs those of nodes, and every node has its key. A client's certificate names an IAM
- * principal, so only the root CA can sign it.
+ * principal, so only the root CA can sign it. `revoke.ts` and `replace-ca.ts` have the other
+ * subcommands.
  */
 
 import type { X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { NAME_PATTERN } from '../../base/ids.ts'
 import { isWildcard } from '../../base/ip.ts'
-import { certificatePrincipal } from '../../core/access/certificate.ts'
-import { parseSubject, subjectOf } from '../../core/access/subject.ts'
+import { parseSubject } from '../../core/access/subject.ts'
 import { canonicalHost, withoutZone } from '../../node/config/addresses.ts'
-import { certificatesIn, readIssuer } from '../../node/config/tls-files.ts'
 import { NodeError } from '../../node/error.ts'
+import { certificateId, certificatesIn } from '../../rpc/certificate-chain.ts'
 import { collect, parseCount } from '../flags.ts'
 import {
   AUTHORITY_DAYS,
@@ -25,8 +25,22 @@ import {
   type NewFile,
   NODE_AUTHORITY,
   pairFiles,
-} from './certificates.ts'
-import { replaceFile, writeNewFiles } from './write-files.ts'
+} from '../init/certificates.ts'
+import { replaceFile, writeNewFiles } from '../init/write-files.ts'
+import {
+  bundleOf,
+  clusterNameOf,
+  DEFAULT_DIRECTORY,
+  holderOf,
+  isOfNode,
+  lifetimeUnder,
+  nodeAuthorityIn,
+  readCertificates,
+  rootAuthorityIn,
+  withNewKey,
+} from './files.ts'
+import { addCaCommands } from './replace-ca.ts'
+import { addRevocationCommands } from './revoke.ts'
 
 interface Flags {
   readonly dir?: string
@@ -35,9 +49,8 @@ interface Flags {
   readonly caKey?: string
   readonly host?: readonly string[]
   readonly trustDomain?: string
+  readonly newKey?: boolean
 }
-
-const DEFAULT_DIRECTORY = 'certs'
 
 export function defineCommand(cert: Command): void {
   const add = (name: string, description: string, byDefault = DEFAULT_DIRECTORY) =>
@@ -72,40 +85,43 @@ export function defineCommand(cert: Command): void {
     .action(issueForClient)
   add(
     'renew',
-    'Renew certificates of nodes or clients in place, and keep their keys',
+    'Renew certificates of nodes or clients in place',
     'the directory of each certificate',
   )
     .argument('<files...>', 'the certificates')
     .option('--host <host>', "a host to add to a node's certificate (repeatable)", collect)
+    .option('--new-key', "replace a node's key too, which gives its certificate a new ID")
     .option(...caKey)
     .action(renew)
+  addRevocationCommands(cert)
+  addCaCommands(cert)
 }
 
 async function issueForNode(name: string, hosts: readonly string[], flags: Flags): Promise<void> {
-  const { dir = DEFAULT_DIRECTORY, out = dir, days } = flags
+  const { dir = DEFAULT_DIRECTORY, out = dir } = flags
   if (!NAME_PATTERN.test(name) || name === 'ca')
     throw new NodeError(
       `${name} cannot name a node's files; use lower-case letters, digits and dashes, like n4`,
     )
   const issuer = nodeAuthorityIn(dir)
+  const days = lifetimeUnder(issuer, dir, flags.days)
   const issued = await issueNodeCertificate(issuer, name, hosts.map(parseHost), days)
   const shared =
     resolve(out) === resolve(dir)
       ? []
       : [rootCopy(dir, out), ...pairFiles(out, NODE_AUTHORITY, issuer)]
-  write(pairFiles(out, name, issued), shared)
+  write(out, name, issued, shared)
 }
 
 async function issueForClient(principal: string, flags: Flags): Promise<void> {
-  const { dir = DEFAULT_DIRECTORY, out = dir, days } = flags
+  const { dir = DEFAULT_DIRECTORY, out = dir } = flags
   const name = parseSubject(principal)?.id
   if (name === undefined || name === 'ca' || !/^\w[\w.-]*$/.test(name))
     throw new NodeError(
       `${principal} is not a principal that a certificate can name; write user/NAME or service-account/NAME`,
     )
-  const root = rootAuthorityIn(dir, flags)
-  const domain =
-    flags.trustDomain ?? /^CN=(\S+) CA$/.exec(certificatesIn(root.cert)[0]?.subject ?? '')?.[1]
+  const root = rootAuthorityIn(dir, flags.caKey)
+  const domain = flags.trustDomain ?? certificatesIn(root.cert).map(clusterNameOf)[0]
   if (!/^[a-z0-9._-]+$/.test(domain ?? ''))
     throw new NodeError('name a trust domain such as example.org with --trust-domain')
   const authority = await Authority.load(root)
@@ -113,9 +129,9 @@ async function issueForClient(principal: string, flags: Flags): Promise<void> {
     name,
     hosts: [],
     uri: `spiffe://${domain}/${principal}`,
-    days,
+    days: lifetimeUnder(root, dir, flags.days),
   })
-  write(pairFiles(out, name, issued), [rootCopy(dir, out)])
+  write(out, name, issued, [rootCopy(dir, out)])
 }
 
 /**
@@ -124,26 +140,16 @@ async function issueForClient(principal: string, flags: Flags): Promise<void> {
  */
 async function renew(files: readonly string[], flags: Flags): Promise<void> {
   const renewed = await Promise.all(
-    files.map(async (file) => ({ file, text: await renewedText(file, flags) })),
+    files.map(async (file) => ({ file, ...(await renewedPair(file, flags)) })),
   )
-  for (const { file, text } of renewed) {
-    replaceFile(file, text)
-    const [certificate] = certificatesIn(text) as [X509Certificate]
+  for (const { file, cert, key } of renewed) {
+    if (key !== undefined) replaceFile(file.replace(/(\.crt)?$/, '.key'), key)
+    replaceFile(file, cert)
+    const [certificate] = certificatesIn(cert) as [X509Certificate]
     console.log(
       `renewed ${file} for ${holderOf(certificate)} until ${certificate.validToDate.toISOString()}`,
     )
   }
-}
-
-/**
- * Names the principal of a client's certificate, or the hosts of a node's. The file's name proves
- * neither.
- */
-function holderOf(certificate: X509Certificate): string {
-  const principal = certificatePrincipal(certificate)
-  if (principal !== undefined) return subjectOf(principal)
-  const names = certificate.subjectAltName ?? certificate.subject
-  return names.replaceAll(/\b(DNS|IP Address):/g, '').replaceAll('\n', ', ')
 }
 
 /**
@@ -162,72 +168,52 @@ function wasIssuedBy(
   return [signer, ...parents].some(({ publicKey }) => old.verify(publicKey))
 }
 
-async function renewedText(file: string, flags: Flags): Promise<string> {
-  const { dir = dirname(file), days, host: hosts = [] } = flags
-  const [old] = readCertificates(file) as [X509Certificate]
+async function renewedPair(file: string, flags: Flags): Promise<{ cert: string; key?: string }> {
+  const { dir = dirname(file), host: hosts = [] } = flags
+  const [old] = readCertificates(file)
   if (old.ca)
     throw new NodeError(`${file} is the certificate of a CA; name those of nodes or clients`)
-  const isClient = old.subjectAltName === undefined || old.subjectAltName.includes('URI:')
+  const isClient = !isOfNode(old)
   if (isClient && hosts.length > 0)
     throw new NodeError(`${file} is a client's certificate, which has no hosts; leave out --host`)
-  const issuer = isClient ? rootAuthorityIn(dir, flags) : nodeAuthorityIn(dir)
+  if (isClient && flags.newKey)
+    throw new NodeError(`${file} is a client's certificate; for a new key, run plasma cert client`)
+  const issuer = isClient ? rootAuthorityIn(dir, flags.caKey) : nodeAuthorityIn(dir)
   // Otherwise a certificate that someone has made up, or that the node CA has signed for a
   // principal, would become valid.
-  if (!wasIssuedBy(old, issuer, isClient ? [] : readCertificates(join(dir, 'ca.crt'))))
+  if (!wasIssuedBy(old, issuer, isClient ? [] : readCertificates(bundleOf(dir))))
     throw new NodeError(
       `${file} was not issued by the CA in ${dir}; name its CA's directory with --dir, or issue a new certificate`,
     )
-  const text = await (await Authority.load(issuer)).renew(
-    old.toString(),
-    days,
-    hosts.map(parseHost),
-  )
-  return isClient ? text : text + issuer.cert
+  const [days, added] = [lifetimeUnder(issuer, dir, flags.days), hosts.map(parseHost)]
+  if (flags.newKey) return withNewKey(old, issuer, days, added)
+  const text = await (await Authority.load(issuer)).renew(old.toString(), days, added)
+  return { cert: isClient ? text : text + issuer.cert }
 }
 
-function readCertificates(file: string): X509Certificate[] {
-  let text = ''
-  try {
-    text = readFileSync(file, 'utf8')
-    if (!text.includes('PRIVATE KEY')) return certificatesIn(text)
-  } catch {
+/** Throws `NodeError` if `out` has an older `ca.crt`, which its holder would go on using. */
+function rootCopy(dir: string, out: string): NewFile {
+  const [path, wanted] = [bundleOf(out), readCertificates(bundleOf(dir))]
+  const present = (existsSync(path) ? readCertificates(path) : wanted).map(certificateId)
+  if (wanted.some((each) => !present.includes(certificateId(each))))
     throw new NodeError(
-      `${file} ${text === '' ? 'cannot be read' : 'contains no PEM certificate'}; check the path`,
+      `${path} lacks a CA of ${bundleOf(dir)}; remove it, or choose another --out`,
     )
-  }
-  throw new NodeError(`${file} contains a private key; name a file that has only certificates`)
+  return { path, text: wanted.join(''), secret: false }
 }
-
-function readAuthority(issuerCert: string, issuerKey: string, fix: string): CertificateWithKey {
-  const found = readIssuer({ issuerCert, issuerKey })
-  if (typeof found === 'string') throw new NodeError(`${found}; ${fix}`)
-  return found
-}
-
-const nodeAuthorityIn = (dir: string) =>
-  readAuthority(
-    join(dir, `${NODE_AUTHORITY}.crt`),
-    join(dir, `${NODE_AUTHORITY}.key`),
-    "name a node's directory of certificates with --dir",
-  )
-
-const rootAuthorityIn = (dir: string, { caKey = join(dir, 'ca.key') }: Flags) =>
-  readAuthority(
-    join(dir, 'ca.crt'),
-    caKey,
-    "a client's certificate needs the CA's key that plasma init has saved, so check --dir and --ca-key",
-  )
-
-const rootCopy = (dir: string, out: string): NewFile => ({
-  path: join(out, 'ca.crt'),
-  text: readCertificates(join(dir, 'ca.crt')).join(''),
-  secret: false,
-})
 
 /** The `shared` files are those that the holder needs too, and may have already. */
-function write(files: readonly NewFile[], shared: readonly NewFile[]): void {
+function write(
+  out: string,
+  name: string,
+  issued: CertificateWithKey,
+  shared: readonly NewFile[],
+): void {
   const missing = shared.filter(({ path }) => !existsSync(path))
-  for (const path of writeNewFiles([...files, ...missing])) console.log(`wrote ${path}`)
+  for (const path of writeNewFiles([...pairFiles(out, name, issued), ...missing]))
+    console.log(`wrote ${path}`)
+  const [id] = certificatesIn(issued.cert).map(certificateId)
+  console.log(`the certificate has the ID ${id}, with which you can revoke it`)
 }
 
 function parseHost(text: string): string {
