@@ -124,7 +124,9 @@ describe('a node that missed AuthEnable', () => {
     await cluster.leader()
     assert.equal(await admit(late, DELETE, KEY), NO_USER)
     await cluster.resolve(cluster.router(N3).alarms())
-    for (const call of admitted) assert.equal(call.checkResponse?.(), ENABLED_MEANWHILE)
+    // A bug report has no stored data that could be later.
+    for (const call of admitted.filter(({ method }) => !method.name.endsWith('Diagnostics')))
+      assert.equal(call.checkResponse?.(), ENABLED_MEANWHILE)
   })
 
   it('withholds the lock from a call that was waiting for it', async () => {
