@@ -31,7 +31,7 @@ const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 function pageOf(path: string): string {
   if (IMAGE.test(path)) return path
   if (path.endsWith('.md')) return path.replace(/README\.md$/, 'index.md')
-  return `source/${path.replaceAll('.', '-')}.md`
+  return `source/${path.replaceAll(/[.@]/g, '-')}.md`
 }
 
 function markdownOf(path: string): string {
