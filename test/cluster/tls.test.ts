@@ -3,7 +3,7 @@
 // @covers tls src/rpc/listener.ts
 
 import assert from 'node:assert/strict'
-import { copyFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
@@ -158,6 +158,8 @@ describe('three nodes with TLS', () => {
       5000,
     )
     assert.match(await pageOf(0, cluster.tls), /etcdserver/)
+    // The node would refuse a certificate whose CA it does not know.
+    appendFileSync(join(ownCerts(), 'ca.crt'), clientTls(foreign).ca)
     for (const name of ['n1.crt', 'n1.key'])
       copyFileSync(join(foreign, name), join(ownCerts(), name))
     node.process.kill('SIGHUP')

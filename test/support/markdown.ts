@@ -33,7 +33,7 @@ export const replaceLinks = (
 ): string =>
   // The first alternative skips code blocks.
   text.replace(
-    /^(```+).*?^\1$|\]\((?!\))([\w./-]*)(?:#([^)\s]+))?\)/gms,
+    /^(```+).*?^\1$|\]\((?!\))([\w./@-]*)(?:#([^)\s]+))?\)/gms,
     (all, fence, to, anchor) =>
       fence ? all : `](${replace(to ? join(dirname(path), to, '.') : path, anchor)})`,
   )

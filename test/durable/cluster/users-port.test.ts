@@ -293,7 +293,7 @@ describe('the port for end users, with IAM and mutual TLS', { timeout: 300_000 }
   it('gets reloaded certificates', async () => {
     const other = join(cluster.directory, 'other')
     await cluster.run(['init', other, '--tls', '--nodes', 'n1'])
-    for (const name of ['n1.crt', 'n1.key'])
+    for (const name of ['ca.crt', 'n1.crt', 'n1.key'])
       copyFileSync(join(other, 'certs', name), join(cluster.directory, CERTIFICATES, name))
     cluster.child(0).kill('SIGHUP')
     const tls = { ca: readFileSync(join(other, 'certs/ca.crt'), 'utf8') }
