@@ -80,10 +80,11 @@ export class Simulation {
     }
     const onExit = (node: string, shard: number | undefined): void => {
       this.#service.onExit(node)
-      this.injector.onExit(node)
       suite().onExit(node, shard)
     }
-    this.world = new World(actors, schedule, { onExit, mark, suite }, log, undefined, record)
+    const onFullDiskExit = (node: string): void => this.injector.onFullDiskExit(node)
+    const events = { onExit, onFullDiskExit, mark, suite }
+    this.world = new World(actors, schedule, events, log, undefined, record)
     this.#service = new ServiceRecorder(this.world, schedule.expect)
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes, step) => this.#onFault(kind, nodes, step),

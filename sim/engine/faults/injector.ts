@@ -365,10 +365,8 @@ export class Injector {
   }
 
   /** A write that began on a full disk can still end its node after the faults were healed. */
-  onExit(name: string): void {
-    const node = this.#world.node(name)
-    if (this.#healed && !this.#heldDown.has(node))
-      this.#after(REJOIN_US, name, () => this.#start(node))
+  onFullDiskExit(name: string): void {
+    if (this.#healed) this.#after(REJOIN_US, name, () => this.#start(this.#world.node(name)))
   }
 
   /** Stops restarting nodes, so that the run can shut down. */

@@ -162,6 +162,8 @@ export interface ShardListener {
 interface WorldEvents {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
+  /** A node has exited because a write found its disk full. `onExit` was called too. */
+  onFullDiskExit?(node: string): void
   /** A node reached a coverage mark. */
   mark(name: SimMark, node: string): void
   suite?(): ProgramOverrides
@@ -586,7 +588,10 @@ export class World {
   #onFatalExit(name: string, reason: string): void {
     this.scheduler.note(name, 'ended', reason.length, reason)
     this.#events.onExit(name, undefined)
-    if (reason.includes('ENOSPC')) return
+    if (reason.includes('ENOSPC')) {
+      this.#events.onFullDiskExit?.(name)
+      return
+    }
     const { wipes, files, key, setup } = this.node(name)
     if (setup.disk.corrupted && reason.includes('start with --rejoin')) {
       this.mark('disk.damage-detected', name)
