@@ -19,7 +19,7 @@ import { PLASMA } from '../support/program.ts'
 import { frame, RawGrpc } from '../support/raw-grpc.ts'
 
 const WAIT_MS = 60_000
-const OPEN_FILES = 256
+const OPEN_FILES = 288
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'
 const [SERVING, NOT_SERVING] = [1, 2]
 
@@ -49,7 +49,7 @@ describe('nodes in a failing environment', { skip }, () => {
   const waitForStatus = (i: number, path: string, status: number) =>
     until(
       WAIT_MS,
-      () => `${path} of node ${i} is not ${status}:\n${store.output}`,
+      () => `${path} of node ${i} is not ${status}:\n${store?.output}`,
       async () => (await page(i, path)).status === status,
     )
 
