@@ -82,7 +82,8 @@ function delegationProblem(attempt: Attempt, model: RunModel): string | undefine
   if (!client || !subject || !response) return 'accepts a credential that was never issued'
   if (![client, subject].every((each) => tokens.mayBeValid(each, interval, staleUs)))
     return 'accepts a credential that has expired or was revoked'
-  const actor = { principal: client.principal, ceiling: ceilingOf(client.scope), sourceIp: '' }
+  const sourceIp = attempt.address
+  const actor = { principal: client.principal, ceiling: ceilingOf(client.scope), sourceIp }
   const { kind, id } = subject.principal
   const need = { action: 'iam:token:act-for', resource: { kind, id, ...scopeOf(id) } }
   const isAllowed =

@@ -257,7 +257,13 @@ export class IamWorkload {
     if (token === undefined) return undefined
     const returnUs = this.#host.nowUs
     this.history.attempts.push({
-      ...{ client, address: '', node: undefined, method: TOKEN_EXCHANGE, credential: actor.text },
+      ...{
+        client,
+        address: '127.0.0.1',
+        node: undefined,
+        method: TOKEN_EXCHANGE,
+        credential: actor.text,
+      },
       ...{ isStream: false, invokeUs, returnUs, failure: undefined },
       sent: [{ atUs: invokeUs, body: { token: subject.text } }],
       received: [{ atUs: returnUs, body: { token } }],
