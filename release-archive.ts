@@ -17,7 +17,7 @@ export const ARCHIVE_ROOT = `plasma-${manifest.version}`
 export const ARCHIVE = `${ARCHIVE_ROOT}-${PLATFORM}.tar.gz`
 
 /**
- * With these options of GNU tar, the same files give the same archive, whoever builds it and when.
+ * With these options of GNU tar, the same files give the same archive, on any machine and any day.
  */
 const REPRODUCIBLE = [
   ...['--sort=name', '--mtime=@315532800', '--owner=0', '--group=0', '--numeric-owner'],

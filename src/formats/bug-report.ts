@@ -7,7 +7,7 @@
  * someone lists it here.
  */
 
-/** It travels as JSON, compressed with gzip. */
+/** One node's part of a report. The node sends it as JSON, compressed with gzip. */
 export interface NodeDiagnostics {
   readonly versions: object
   readonly config: object

@@ -21,7 +21,7 @@ const REPLACED = [
   'src/runtime/threads/',
   // Only the handshake of a real node that joins calls it.
   'src/core/membership/program.ts',
-  // It hands over the log and the CPU profiles of a real process.
+  // This actor hands over the log and the CPU profiles of a real process.
   'src/actors/diagnostics/actor.ts',
   // Only a deployment calls it.
   'src/durable/actors/code/check.ts',

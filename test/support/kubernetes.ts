@@ -190,7 +190,7 @@ current-context: a`,
       '--bind-address=127.0.0.1',
       '--advertise-address=127.0.0.1',
       '--endpoint-reconciler-type=none',
-      // It is on by default from Kubernetes 1.35.
+      // This feature is on by default from Kubernetes 1.35.
       '--feature-gates=PodTopologyLabelsAdmission=true',
     ])
     this.#children.push(server)

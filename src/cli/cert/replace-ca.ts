@@ -79,7 +79,7 @@ async function create(directory: string, flags: Flags & { readonly name?: string
   if (name === undefined || !/^\S+$/.test(name))
     throw new NodeError("the old CA does not show the cluster's name; give that with --name")
   const { root, nodeCa } = await newAuthorities(name, `created ${new Date().toISOString()}`)
-  // Whoever gets a certificate from the new CA also gets this file, and needs both CAs for a while.
+  // A client with a certificate of the new CA also gets this file, and needs both CAs for a while.
   const bundle = root.issued.cert + old.join('')
   const files = [directory, join(directory, FOR_NODES)].flatMap((each) => [
     { path: bundleOf(each), text: bundle, secret: false },

@@ -91,7 +91,7 @@ export async function* decrypted(
       throw new NodeError(
         `${name} is encrypted; name the file with its private key with --identity`,
       )
-    // Whoever passes a key believes that the backups are encrypted, and must learn that one is not.
+    // An operator who passes a key expects encrypted backups, and must learn that this one is not.
     if (!isEncrypted(head) && keyFile !== undefined)
       throw new NodeError(
         `${name} is not encrypted, although you have passed --identity; check backup.recipients on every node, and omit --identity to read this file`,

@@ -84,7 +84,7 @@ export class NodeBackups {
     setInterval(() => void this.#ledger.refresh(), REFRESH_MS).unref(),
   ]
   #schedule: Promise<BackupSchedule | undefined>
-  /** It is updated every second, and is undefined if this node has no destination. */
+  /** The destination's state at the last tick, or undefined if this node has no destination. */
   #destination: DestinationState | undefined
 
   constructor(deps: NodeBackupsDeps) {

@@ -55,7 +55,7 @@ const namesMembers = ({ cluster, format }: NodeConfig): boolean =>
   cluster.nodes.length > 0 && !format.services.some(({ isEmbedded }) => isEmbedded)
 
 /**
- * A restore creates the cluster anew, from the configs alone. It writes the data of the first node
+ * A restore creates a new cluster, from the configs alone. It writes the data of the first node
  * in `cluster.nodes`, which then waits for all others in that list. A running cluster ignores the
  * list, so nothing else shows that it has become wrong.
  */

@@ -1,6 +1,6 @@
 /** The latest lines of a node's log, which it keeps in memory for `plasma bug-report`. */
 
-/** Of each of the two kinds of lines, in characters. */
+/** The errors may take this many characters in all, and so may the other lines. */
 const MAX_LENGTH = 256 * 1024
 const MAX_LINE_LENGTH = 16 * 1024
 /** Matches the start of pino's lines at the levels `error` and `fatal`. */

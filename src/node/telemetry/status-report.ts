@@ -34,7 +34,7 @@ export interface ShardReport {
   readonly fallen: readonly string[]
   /** Client connections on this thread. */
   readonly connections: number
-  /** Those with a client certificate, by the ID of its CA. Present if the config has `tls.ca`. */
+  /** The number of connections with a client certificate, by its CA's ID. It needs `tls.ca`. */
   readonly connectionsByCa?: Readonly<Record<string, number>> | undefined
   readonly groups: readonly GroupReport[]
   /** The FlareDB peers on this thread, and how many of them are leaders. */
