@@ -190,6 +190,12 @@ export interface ResultOptions {
         readonly key?: string | undefined
       }
     | undefined
+  /**
+   * The ID of an earlier effect whose saved values were kept. The new effect starts with those
+   * values. While the cluster has not finalized its upgrade from 0.5.0, it starts without them.
+   * @internal
+   */
+  readonly resumes?: number | undefined
 }
 
 /**
@@ -330,12 +336,18 @@ export interface DurableContext<
     options: ResultOptionsFor<R, Name> & QueueOption & KeyOption,
   ): number
   /**
-   * Keeps the values that an effect has saved, so that the effect finds them if you start it again
-   * with `repeats`. Call this in the effect's result handler. To discard the values later, `cancel`
-   * the effect's ID.
+   * Keeps the saved values that this handler would otherwise delete: those of the effect whose
+   * result it handles, and those of the ended effects that it then passes to `cancel`. An effect
+   * finds the values if you start it with `repeats` or `resumes`.
    * @internal
    */
   keepSaved(): void
+  /**
+   * Deletes the saved values of all the actor's effects. A host of 0.5.0 lacks this method, so make
+   * it required when `VERSIONS.min` is 25.
+   * @internal
+   */
+  discardSaved?(): void
   /**
    * Stops the effect or withdraws the request with this ID, although its work may still take place.
    * The result handler gets an error with the reason `cancelled`. A result that already exists is

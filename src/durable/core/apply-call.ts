@@ -24,7 +24,7 @@ import { exists } from './record.ts'
 import { DELETE, DISCARD } from './reserved-names.ts'
 import { IN_ROW, mayStore, readResult, writeResult } from './result-rows.ts'
 import { outcomeFor, runHandler } from './run.ts'
-import { forgetLater } from './saved.ts'
+import { forgetLater, savedIdOf } from './saved.ts'
 import { storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
 import { addTask, readTask, takeDeadLetter } from './tasks.ts'
@@ -288,7 +288,7 @@ function repair(tx: ActorTransaction, { handler, input }: Invocation): CallOutco
   // An effect becomes a dead letter for lack of code, not of attempts. It keeps its count, because
   // attempt numbers order its saved values and chunks.
   const attempts = task.type === 'effect' ? task.attempts : 0
-  if (handler === DISCARD) forgetLater(tx, task.id)
+  if (handler === DISCARD) forgetLater(tx, savedIdOf(task))
   else addTask(tx, { ...task, attempts, worker: undefined, dueMs: tx.nowMs })
   return { type: 'returned', reply: 'true' }
 }

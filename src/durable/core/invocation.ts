@@ -33,6 +33,8 @@ export interface Invocation extends UserCodeLabel {
   readonly sinceMs?: number | undefined
   /** The ID of the task that runs, or of the requester's task. */
   readonly task?: number | undefined
+  /** For the result of an effect, the ID under which the effect's saved values are stored. */
+  readonly savedId?: number | undefined
   /** The trace context of the run's cause, if the cause was sampled. */
   readonly trace?: string | undefined
   /** True if the source is a repeating timer. */

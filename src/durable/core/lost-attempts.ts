@@ -6,7 +6,7 @@
  * its own input may also be what has ended the worker. So the task becomes a *suspect*: its host
  * hands it out by itself, and its next worker runs it alone
  * (`src/durable/client/workers/isolation.ts`). A task that is lost three times in a row is given
- * up, which parks a workflow's run.
+ * up. That parks a workflow's run, which then repeats the task at long intervals.
  */
 
 import type { Task } from './record.ts'

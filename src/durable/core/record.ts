@@ -212,6 +212,11 @@ const task = traced(
      * `lost-attempts.ts`.
      */
     lost: added(count),
+    /**
+     * The ID of an earlier effect whose saved values this effect continues, and under which it
+     * stores its own. See `saved.ts`. It needs the cluster version of 0.6.
+     */
+    resumes: added(count),
   },
 )
 export const taskRecord = recordCodec(task)

@@ -16,7 +16,7 @@ import type { CallOutcome, Threw } from './outcomes.ts'
 import type { ActorRecord, Task } from './record.ts'
 import { isBeforeDeletion } from './record.ts'
 import { HANDLER_UNAVAILABLE, hasWaitedForCode, isFinal, runHandler } from './run.ts'
-import { addSaved, readSaved, type SavedValue } from './saved.ts'
+import { addSaved, readSaved, type SavedValue, savedIdOf } from './saved.ts'
 import type { LeasedTask } from './task-queues.ts'
 import {
   addDeadLetter,
@@ -395,6 +395,7 @@ function runTask(
     source,
     caller: { actor: peer },
     task: id,
+    savedId: savedIdOf(task),
     sinceMs,
     trace,
   }

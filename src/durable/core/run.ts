@@ -227,7 +227,7 @@ export function outcomeFor(result: HandlerRun['result'], { source }: Invocation)
 }
 
 function keep(tx: ActorTransaction, result: Returned, invocation: Invocation): void {
-  const { source, caller, task = 0 } = invocation
+  const { source, caller, savedId = 0 } = invocation
   tx.keepState({ before: tx.record, broadcasts: result.broadcasts })
   tx.record = {
     ...result.record,
@@ -235,7 +235,8 @@ function keep(tx: ActorTransaction, result: Returned, invocation: Invocation): v
     evictMs: undefined,
   }
   startEffects(tx, invocation, result.effects)
-  if (source === 'result' && caller.actor === undefined && !result.keepsSaved) forgetLater(tx, task)
+  if (source === 'result' && caller.actor === undefined && !result.keepsSaved)
+    forgetLater(tx, savedId)
   for (const change of result.waits ?? []) changeWait(tx, change)
   writeEvents(tx, result.events)
   if (tx.record.stateVersion === 0) deleteState(tx)

@@ -4,6 +4,10 @@
  * the effect has its result, a separate task deletes them, so that the deletions count towards no
  * handler's limits.
  *
+ * A result handler can keep the values instead, so that a later effect *resumes* from them. A
+ * workflow does that for a step that an operator may retry. The later effect then reads and writes
+ * the rows of the earlier one.
+ *
  * A save must check the limits on all values of its effect. Reading them all for each save would
  * take quadratic time, so the actor's record keeps their total size in `savedSizes`. An entry there
  * is always exact, but it may be missing.
@@ -30,7 +34,7 @@ import type { SavedValues } from './types.ts'
 /** The task that deletes an effect's saved values. Its input is the effect's ID. */
 export const FORGET = '$forget'
 
-/** Each row is `{ attempt, number, value }`. */
+/** Each row is `{ attempt, number, value }`. An effect that resumes another adds its `task`. */
 export const savedRows = new OwnCollection('$saved')
 
 export interface SavedValue {
@@ -40,11 +44,19 @@ export interface SavedValue {
   readonly number: number
 }
 
-const ROW = /^\{"attempt":(\d+),"number":(\d+)(?:,"value":(.*))?\}$/s
+/** Returns the ID under which a task's saved values are stored. */
+export const savedIdOf = ({ id, resumes }: Task): number => resumes ?? id
+
+const ROW = /^\{(?:"task":(\d+),)?"attempt":(\d+),"number":(\d+)(?:,"value":(.*))?\}$/s
 
 function decodeRow(row: string) {
-  const [, attempt, number, json = ''] = ROW.exec(row) ?? []
-  return { json, attempt: Number(attempt), number: Number(number) }
+  const [, task, attempt, number, json = ''] = ROW.exec(row) ?? []
+  return { json, task: task && Number(task), attempt: Number(attempt), number: Number(number) }
+}
+
+function encodeRow({ id, attempts, resumes }: Task, { number, json }: SavedValue): string {
+  const task = resumes === undefined ? '' : `"task":${id},`
+  return `{${task}"attempt":${attempts},"number":${number}${json && `,"value":${json}`}}`
 }
 
 function readValues(record: ActorRecord, rows: ActorRows, task: number): SavedValues {
@@ -79,38 +91,37 @@ function storeSize(tx: ActorTransaction, task: number, size: SavedSize | undefin
 
 /** Tells whether a task may have saved values, which must be read before its next attempt. */
 export const mayHaveSaved = (record: ActorRecord, task: Task): boolean =>
-  task.attempts > 0 && savedRows.count(record) > 0
+  (task.attempts > 0 || task.resumes !== undefined) && savedRows.count(record) > 0
 
 export const readSaved = ({ record, rows }: ActorTransaction, task: Task): SavedValues =>
-  mayHaveSaved(record, task) ? readValues(record, rows, task.id) : NOTHING_SAVED
+  mayHaveSaved(record, task) ? readValues(record, rows, savedIdOf(task)) : NOTHING_SAVED
 
 /**
  * Stores a value for the task's present attempt. Returns an error message if the value cannot be
  * saved.
  */
-export function addSaved(
-  tx: ActorTransaction,
-  task: Task,
-  { name, json, number }: SavedValue,
-): string | undefined {
+export function addSaved(tx: ActorTransaction, task: Task, value: SavedValue): string | undefined {
+  const { name, json, number } = value
   const { record: before, rows } = tx
   // A deleted actor keeps no data.
   if (isBeforeDeletion(before, task.id)) return undefined
   const nameError = checkSavedName(name)
   if (nameError !== undefined) return nameError
-  const sizeBefore = readSize(tx, task.id)
-  const key = encodeRowKey([task.id, name])
+  const savedId = savedIdOf(task)
+  const sizeBefore = readSize(tx, savedId)
+  const key = encodeRowKey([savedId, name])
   const oldRow = savedRows.get(before, rows, key)
   const old = oldRow === undefined ? undefined : decodeRow(oldRow)
-  if (old?.attempt === task.attempts && old.number > number) return undefined
+  const isSameAttempt = old?.attempt === task.attempts && (old.task ?? savedId) === task.id
+  if (isSameAttempt && old.number > number) return undefined
   const size = sizeAfterSave(sizeBefore, name, json, old?.json)
   const error = checkSavedSize(size)
   if (error !== undefined) return error
   if (!savedRows.hasSpaceIn(before))
     return `saved values need a collection, and the actor has ${MAX_COLLECTIONS} already`
-  const row = `{"attempt":${task.attempts},"number":${number}${json && `,"value":${json}`}}`
+  const row = encodeRow(task, value)
   tx.record = savedRows.add(old ? savedRows.remove(before, rows, key) : before, rows, key, row)
-  storeSize(tx, task.id, size)
+  storeSize(tx, savedId, size)
   return undefined
 }
 

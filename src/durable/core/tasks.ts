@@ -262,9 +262,10 @@ export function resultOf(task: Task, outcome: string, nowMs: number): Task {
   const retries = member('retries', task.attempts > 1 ? `${task.attempts - 1}` : '')
   const key = task.key && !hasSucceeded(outcome) ? member('key', JSON.stringify(task.key)) : ''
   const input = `{"id":${task.id}${member('data', task.data)}${retries}${key},${outcome.slice(1)}`
-  const { id, handler, peer, trace } = task
+  const { id, handler, peer, trace, resumes } = task
   const times = { createdMs: nowMs, dueMs: nowMs }
-  return { ...NEW_TASK, type: 'result', id, handler, input, peer, ...times, trace }
+  const result = { ...NEW_TASK, type: 'result', id, handler, input, peer, ...times, trace } as const
+  return resumes === undefined ? result : { ...result, resumes }
 }
 
 /**

@@ -186,6 +186,8 @@ export interface ActorHost {
   readonly openedMs: number
   /** The cluster time of the region's last restore or forced recovery, if it has had one. */
   readonly recoveredMs: number | undefined
+  /** Tells whether the formats of a cluster version may be written. */
+  hasClusterVersion(version: number): boolean
   /** The region's GC watermarks, as committed. See `gc-watermarks.ts`. */
   readonly gc: {
     readonly counters: { readonly promiseMs: number; readonly messagesMs: number }

@@ -48,6 +48,8 @@ export interface Origin {
   readonly key: string
   /** True if the step had already begun with this key before the run was retried. */
   readonly hasOldKey: boolean
+  /** The task whose saved values the step continues, if it has begun with this key before. */
+  readonly resumes: number | undefined
   /** The run's ID. */
   readonly run: string
   /** The number of unread signals, by name. */
@@ -161,9 +163,10 @@ export const effectCommand = (
   queue: effect.queue === undefined ? undefined : (queue ?? null),
   input,
   schema: effect.output,
-  begin: (context, { data, repeats, key }) => ({
-    task: context.run(copy, input, { onResult: onEffect(effect), data, repeats, queue, key }),
-  }),
+  begin: (context, { data, repeats, resumes, key }) => {
+    const options = { onResult: onEffect(effect), data, repeats, resumes, queue, key }
+    return { task: context.run(copy, input, options) }
+  },
 })
 
 const describeCall = ({ actor, key, method, input }: Call) => ({

@@ -85,6 +85,7 @@ export function beginJournal(
   journal.clear()
   append(journal, note ? [encodedEntry, encodeEntry(note)] : [encodedEntry])
   if (replaced.count() > 0) replaced.clear()
+  context.discardSaved?.()
   Object.assign(state, { journal: id, tries: undefined })
   // The execution in memory may come from a discarded handler that began a round with the same ID.
   context.memory.value = undefined
@@ -208,6 +209,8 @@ class Driver {
   /** Cancels, withdraws and repeats tasks. That reads their rows, and does not advance the code. */
   #handleTasks(): void {
     const context = this.#context
+    // A retry of the run may begin a cancelled effect again, which then needs its saved values.
+    context.keepSaved()
     for (const step of this.#execution.steps.todo.values().take(MAX_CANCELS)) {
       const task = pendingTask(step)
       if (task === undefined) continue

@@ -133,7 +133,7 @@ export class Faults {
       const step = this.#stepOf({ ...fault, task })
       const error = this.#errorOf({ ...fault, task })
       if (error !== undefined) this.ends.push({ entry: 'end', id: fault.step, atMs, error })
-      if (!this.#steps.needs(fault.step, task) || error !== undefined) this.#drop(task, fault)
+      if (!this.#steps.needs(fault.step, task) || error !== undefined) faults.delete(task)
       else if (step !== undefined && retry !== undefined && isIdle(fault)) {
         if (!retry.isForced && !this.#isDue(fault)) this.#awaitBackoff(fault)
         else if (repeater.hasSpaceFor()) faults.put(task, this.#repeat(step, task, fault, repeater))
@@ -177,12 +177,6 @@ export class Faults {
   #stepOf({ step: id, task }: TaskFault): Required<OpenStep> | undefined {
     const step = this.#steps.awaited(id)
     return step?.start.task === task ? step : undefined
-  }
-
-  #drop(task: number, fault: Fault): void {
-    this.#context.collections.faults.delete(task)
-    // Cancelling the task deletes the values that its effect has saved.
-    if (isIdle(fault)) this.#context.cancel(task)
   }
 
   /** Returns the error that ends a faulted step if the step was cancelled or has timed out. */

@@ -140,6 +140,13 @@ export interface End extends Stored {
 export const isCertainRefusal = ({ error, isLaterAttempt }: End): boolean =>
   error !== undefined && !error.isUndetermined && !isLaterAttempt
 
+/**
+ * Tells whether an effect has ended by its own decision, with a value or an `ApplicationError`. Any
+ * other end has interrupted it, so its saved values are kept for a retry of the run.
+ */
+export const endsEffect = ({ error }: { readonly error?: ResultError | undefined }): boolean =>
+  error === undefined || error.code !== undefined
+
 /** A step that did not begin because its branch was cancelled. */
 export interface Refusal {
   readonly id: string

@@ -18,6 +18,7 @@ import { hasProperties, shorten } from './values.ts'
 export const MAX_MESSAGE_LENGTH = 1000
 /** A parked run is tried again after this share of the time that it has waited. */
 export const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+const LOST_WORKERS = { share: 2, minMs: 120_000, maxMs: 86_400_000 }
 
 const REVIEW_MS_PER_FAULT = 10
 
@@ -41,6 +42,16 @@ export function park(workflow: Settings, state: RunState, context: RunContext, e
 export function parkedDelayMs({ parkedMs }: RunState, nowMs: number): number {
   const delayMs = RETRY.share * (nowMs - (parkedMs ?? nowMs))
   return Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs))
+}
+
+/**
+ * Returns the delay before an effect that has lost its workers gets another attempt. Their machines
+ * may have failed, so the run must go on without an operator. But the effect may also end each
+ * worker that it gets, so the delay grows much faster than that of other faults.
+ */
+export function lostWorkersDelayMs({ parkedMs }: RunState, nowMs: number): number {
+  const delayMs = LOST_WORKERS.share * (nowMs - (parkedMs ?? nowMs))
+  return Math.min(LOST_WORKERS.maxMs, Math.max(LOST_WORKERS.minMs, delayMs))
 }
 
 /**

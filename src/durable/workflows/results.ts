@@ -8,7 +8,8 @@
 import { type Effect, type Result, type ResultError, resultHandler, z } from 'plasma-cluster/actors'
 import { backoffMs } from '../../base/backoff.ts'
 import { advance } from './driver.ts'
-import { parkedDelayMs, scheduleReview } from './parking.ts'
+import { endsEffect } from './journal.ts'
+import { lostWorkersDelayMs, parkedDelayMs, scheduleReview } from './parking.ts'
 import type { Settings } from './settings.ts'
 import {
   decodeTicket,
@@ -39,6 +40,8 @@ interface FaultVerdict {
    * or a deployment.
    */
   readonly delayMs?: number
+  /** True if the effect was given up because its workers kept dying. */
+  readonly hasLostWorkers?: true
 }
 
 /** The names of the causes with which a host ends an effect whose own code has not failed. */
@@ -76,12 +79,14 @@ function onResult(
   const { id: task, data, retries = 0, failures, key } = result
   const { journal, step: id, purpose, deployment, retryNumber = 0 } = decodeTicket(data)
   const isStopped = !result.ok && result.error.reason === 'cancelled'
-  if (journal !== state.journal || !isLive(state) || isStopped) return
-  if (
+  if (journal !== state.journal) return
+  const isSuperseded = () =>
     retryNumber < (state.tries ?? 0) &&
     SupersededSteps.read(state, context)?.isSuperseded(id, retryNumber)
-  )
-    return
+  const isIgnored = !isLive(state) || isStopped || isSuperseded()
+  // Unless the journal records that the effect is over, a repetition or a retry may resume it.
+  if (isIgnored || (!result.ok && !endsEffect(result))) context.keepSaved()
+  if (isIgnored) return
   const { faults } = context.collections
   const earlier = faults.count() > 0 ? faults.get(task) : undefined
   const newRetries = retries - (earlier?.retries ?? 0)
@@ -94,7 +99,6 @@ function onResult(
   if ('fault' in verdict) {
     const dueMs = nextAttemptMs(verdict, state, context)
     faults.put(task, { step: id, error: verdict.fault, retries, failures, key, deployment, dueMs })
-    context.keepSaved()
     advance(workflow, state, context)
     if (state.status === 'parked') scheduleReview(state, context, dueMs)
     return
@@ -108,7 +112,8 @@ function onResult(
  * deployment. Jitter takes off up to half of an effect's backoff, as it did before the run was
  * parked.
  */
-function nextAttemptMs({ delayMs }: FaultVerdict, state: RunState, { nowMs, random }: RunContext) {
+function nextAttemptMs(verdict: FaultVerdict, state: RunState, { nowMs, random }: RunContext) {
+  const delayMs = verdict.hasLostWorkers ? lostWorkersDelayMs(state, nowMs) : verdict.delayMs
   if (delayMs === Infinity) return undefined
   if (delayMs === undefined) return nowMs + parkedDelayMs(state, nowMs)
   return nowMs + Math.ceil(delayMs * (1 - random() / 2))
@@ -119,9 +124,9 @@ function judgeEffect(effect: Effect, result: StepResult): Verdict {
   if (result.ok) return unwrapOutput(result.value) ?? { given: result.value }
   const { error, retries = 0 } = result
   if (error.code !== undefined) return retries > 0 ? { error, isLaterAttempt: true } : { error }
-  // The same code would only repeat work that is done, or end another worker.
-  if (error.reason === 'invalid-output' || result.failures !== undefined)
-    return { fault: error, delayMs: Infinity }
+  // The same code would only repeat work that is done.
+  if (error.reason === 'invalid-output') return { fault: error, delayMs: Infinity }
+  if (result.failures !== undefined) return { fault: error, hasLostWorkers: true }
   if (HOST_CAUSES.includes(error.causes?.[0]?.name ?? '')) return { fault: error }
   const { attempts, backoffMs: firstMs, maxBackoffMs } = effect.retry
   const isExhausted = effect.limitsAttempts && retries + 1 >= attempts

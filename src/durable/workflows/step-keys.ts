@@ -9,11 +9,14 @@
  * for that with `keepKey`. The plan of a retry (`retry-plan.ts`) cannot ensure this, since only the
  * code knows the new input. So this file remembers the request that each superseded step last made,
  * and compares it with the new one when the step begins again.
+ *
+ * The values that an effect has saved belong to its key too. An effect derives the keys of its
+ * `once` functions from its own, so without those values it could send them with other requests.
  */
 
-import type { Command } from './commands.ts'
+import type { Command, Origin } from './commands.ts'
 import { findDifference, isSameInput } from './inputs.ts'
-import { type Entry, hasKey, isCertainRefusal, type Start } from './journal.ts'
+import { type Entry, endsEffect, hasKey, isCertainRefusal, type Start } from './journal.ts'
 import type { RetryFilter } from './superseded-steps.ts'
 
 /** The `code` of the error with which a run is parked by a `KeyConflict`. */
@@ -54,6 +57,8 @@ interface KeyUse {
    */
   readonly wasUnused: boolean
   isRefused: boolean
+  /** The task under whose ID the effect's saved values are stored, until they are deleted. */
+  savedId: number | undefined
 }
 
 export class StepKeys {
@@ -81,9 +86,14 @@ export class StepKeys {
     const use = this.#uses.get(id)
     if (entry.entry === 'start') {
       const keyRetryNumber = entry.keyTry ?? this.#keyRetryNumberOf(id)
-      const wasUnused = use?.keyRetryNumber !== keyRetryNumber || use.isRefused
-      this.#uses.set(id, { start: entry, keyRetryNumber, wasUnused, isRefused: false })
-    } else if (use?.wasUnused && isCertainRefusal(entry)) use.isRefused = true
+      const earlier = use?.keyRetryNumber === keyRetryNumber ? use : undefined
+      const wasUnused = earlier === undefined || earlier.isRefused
+      const savedId = entry.type === 'run' ? (earlier?.savedId ?? entry.task) : undefined
+      this.#uses.set(id, { start: entry, keyRetryNumber, wasUnused, isRefused: false, savedId })
+    } else if (use !== undefined) {
+      if (use.wasUnused && isCertainRefusal(entry)) use.isRefused = true
+      if (endsEffect(entry)) use.savedId = undefined
+    }
   }
 
   /**
@@ -105,13 +115,15 @@ export class StepKeys {
   }
 
   /**
-   * Returns the text from which a step's key is derived, and whether the step used that key before
-   * a retry.
+   * Returns the text from which a step's key is derived, whether the step used that key before a
+   * retry, and the task that has the values which were saved under the key.
    */
-  keyOf(id: string, renewal?: number): { key: string; hasOldKey: boolean } {
+  keyOf(id: string, renewal?: number): Pick<Origin, 'key' | 'hasOldKey' | 'resumes'> {
     const keyRetryNumber = renewal ?? this.#keyRetryNumberOf(id)
     const hasOldKey = this.#filter.superseded.isSuperseded(id, keyRetryNumber)
-    return { key: `${this.#journal}.${keyRetryNumber || ''}/${id}`, hasOldKey }
+    const use = this.#uses.get(id)
+    const resumes = use?.keyRetryNumber === keyRetryNumber ? use.savedId : undefined
+    return { key: `${this.#journal}.${keyRetryNumber || ''}/${id}`, hasOldKey, resumes }
   }
 
   #keyRetryNumberOf(id: string): number {

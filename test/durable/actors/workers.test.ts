@@ -567,7 +567,7 @@ test('a run says that its queue has no worker, and keeps its saved values while 
   assert.deepEqual([resumed.attempt, resumed.saved], [9, [{ name: 'n', value: 1 }]])
   await report(resumed, 'fail', '{"message":"a bug"}', mine)
   assert.equal(await savedCount('flow/a'), 1)
-  await world.call('flow/a', 'cancel')
+  await report(await take(mine), 'fail', '{"message":"no","code":"refused"}', mine)
   assert.equal(await savedCount('flow/a'), 0)
 })
 
@@ -642,6 +642,85 @@ test('a run shows its lost attempts, is parked by the third, and gets one more f
   await world.call('flow/a', 'resume')
   await lose()
   assert.deepEqual(await poll(options), [])
+})
+
+test('a run that has lost three workers goes on by itself, after ever longer pauses', async () => {
+  const { world, poll, take, report, advance } = setUp()
+  const options = { effects: ['endless'] }
+  await world.call('flow/a', 'start')
+  for (let losses = 0; losses < 3; losses++) {
+    await take(options)
+    await advance(LEASE_MS + 1000)
+  }
+  let losses = 0
+  for (let minutes = 0; minutes < 30; minutes++) {
+    await advance(60_000)
+    losses += (await poll(options)).length
+  }
+  assert.ok(losses >= 2 && losses <= 5, `${losses} workers were lost in half an hour`)
+
+  await advance(3_600_000)
+  await report(await take(options), 'complete')
+  assert.partialDeepStrictEqual(await world.call('flow/a', 'status'), { status: 'completed' })
+})
+
+/** Starts a run of `flow`, whose first attempt saves a value, and then loses three workers. */
+async function parkWithSavedValue() {
+  const fixture = setUp()
+  const { world, report, advance } = fixture
+  const take = () => fixture.take({ effects: ['endless'] })
+  await world.call('flow/a', 'start')
+  for (let losses = 0; losses < 3; losses++) {
+    const attempt = await take()
+    if (losses === 0) await report(attempt, 'save', '"old"', { name: 'part', number: 5 })
+    await advance(LEASE_MS + 1000)
+  }
+  const retry = async (options: object) => {
+    await world.call('flow/a', '$retry', options)
+    await advance(100)
+    return take()
+  }
+  return { ...fixture, take, retry }
+}
+
+test('a step that keeps its key in a retry keeps its saved values, until it succeeds', async () => {
+  const { retry, take, report, advance, savedCount } = await parkWithSavedValue()
+  const first = await retry({ from: 'step' })
+  assert.deepEqual([first.attempt, first.saved], [1, [{ name: 'part', value: 'old' }]])
+
+  // The old value has the same attempt number, and a higher number within that attempt.
+  await report(first, 'save', '"new"', { name: 'part', number: 1 })
+  await advance(LEASE_MS + 1000)
+  const second = await take()
+  assert.deepEqual(second.saved, [{ name: 'part', value: 'new' }])
+
+  await report(second, 'complete')
+  assert.equal(await savedCount('flow/a'), 0)
+  assert.deepEqual((await retry({ from: 'step' })).saved, [])
+})
+
+test('a step that was cancelled finds its saved values when the run is retried', async () => {
+  const { world, retry, advance } = await parkWithSavedValue()
+  for (const round of [1, 2]) {
+    await world.call('flow/a', 'cancel', {})
+    await advance(1000)
+    const { saved } = await retry({})
+    assert.deepEqual(saved, [{ name: 'part', value: 'old' }], `in retry ${round}`)
+  }
+})
+
+test('a step that gets a new key in a retry starts without saved values', async () => {
+  const { retry } = await parkWithSavedValue()
+  assert.deepEqual((await retry({ from: 'step', undone: ['step'] })).saved, [])
+})
+
+test("a new run with the same key deletes the values that the old run's steps have kept", async () => {
+  const { world, advance, savedCount } = await parkWithSavedValue()
+  await world.call('flow/a', 'cancel', {})
+  await advance(1000)
+  assert.equal(await savedCount('flow/a'), 1)
+  await world.call('flow/a', 'startWith', { reuse: 'always' })
+  assert.equal(await savedCount('flow/a'), 0)
 })
 
 test('a suspect that waits to be alone neither times out nor counts as lost', async () => {

@@ -35,6 +35,7 @@ export function environmentOf(
       options.effects ?? new EffectRunner(context, limits, undefined, () => ({ send: unused })),
     scheduler: { fits: () => true, countHandler() {} },
     codeAgeMs: () => 0,
+    hasClusterVersion: () => true,
     ...options,
   }
   return new HostEnvironment(context, all, { add: addToBacklog, lacksWorker: () => false })

@@ -483,6 +483,7 @@ deployments:
               isWaiting: { (added): bool }
           key: { (added): text 2048 }
           lost: { (added): count }
+          resumes: { (added): count }
       isCounted: { (added): bool }
       savedSizes: { (added): { (list 128): { task: count, count: count, bytes: count } } }
 "durable actor: row":
@@ -546,6 +547,7 @@ deployments:
           isWaiting: { (added): bool }
       key: { (added): text 2048 }
       lost: { (added): count }
+      resumes: { (added): count }
 "durable actor: the key of named work": { (sample): 0718ea4a-3dd9-8efb-88cc-58d7294b2a41 }
 etcd users and roles:
   (sample):

@@ -146,6 +146,7 @@ export class ModelActor {
       scheduler: ONE_HANDLER_PER_ITEM,
       codeAgeMs: () => YEAR_MS,
       effects,
+      hasClusterVersion: () => true,
     }
     const environment = () => this.#environment
     const backlog = new Backlog({

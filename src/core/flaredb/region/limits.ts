@@ -29,8 +29,9 @@ export const MAX_RESERVATION_MS = 5000
 export const MAX_LOCK_BYTES = 16 * 1024 * 1024
 export const MAX_LOCKS_PER_REPLY = 128
 /**
- * How long GC keeps a primary's commit record below the safe point, so that a region that was
- * unreachable for less time can still resolve its secondary locks.
+ * How long GC keeps a primary's commit record below the safe point. This is only a margin for
+ * reports of locks that arrive late: a region that is unreachable holds back the safe point itself
+ * (`placement/safe-point.ts`).
  */
 export const COMMIT_RECORD_RETENTION_MS = 60 * 60 * 1000
 export const MAX_LOCK_TTL_MS = 60 * 60 * 1000

@@ -11,7 +11,9 @@ import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { checkKind } from '../../../base/ids.ts'
 import { parseJson } from '../../../base/json.ts'
+import { VERSION_0_6 } from '../../../base/versions.ts'
 import { encodeRowKey } from '../../core/collection-keys.ts'
+import { dropCollections } from '../../core/collections.ts'
 import { deferredKey, deferredRows, oldDeferredKey, WITHDRAW } from '../../core/deferred.ts'
 import { PROBE } from '../../core/deletion.ts'
 import { lastEventAfter } from '../../core/events.ts'
@@ -49,7 +51,7 @@ import {
   sumBytes,
   type Task,
 } from '../../core/record.ts'
-import { forgetLater } from '../../core/saved.ts'
+import { forgetLater, savedRows } from '../../core/saved.ts'
 import { resultBytes } from '../../core/sessions.ts'
 import { type Broadcast, broadcastText } from '../../core/subscriptions.ts'
 import { checkQueue } from '../../core/task-queues.ts'
@@ -120,6 +122,7 @@ export interface HandlerServices {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
   readonly recoveredMs?: number | undefined
+  hasClusterVersion?(version: number): boolean
   readonly limits?: DurableLimits
   readonly deployment?: number | undefined
   /** Returns whether the named partition of the backlog has waiting effects and no worker. */
@@ -370,6 +373,12 @@ export class HandlerContext
     this.#keepsSaved = true
   }
 
+  readonly discardSaved = (): void => {
+    this.#checkWritable()
+    this.#rows.table = dropCollections(this.#active.row, this.#rows.table, savedRows.name)
+    this.#draft.record = { ...this.#draft.record, savedSizes: undefined }
+  }
+
   readonly run = (
     effect: Effect,
     input: unknown,
@@ -391,10 +400,13 @@ export class HandlerContext
     }
     this.#taskIndexes = taskIndexes.add(name)
     this.#rows.charge('write', taskIndexRow(this.#rows.tasks.actor, name, 0, 0), undefined)
+    const { resumes = task.id } = options
+    const canResume = resumes !== task.id && this.#services.hasClusterVersion?.(VERSION_0_6)
     const started = {
       type: 'effect',
       input: text,
       ...attemptsAfter(options.repeats),
+      ...(canResume && { resumes }),
       dueMs: undefined,
     } as const
     this.#effects.push(this.#start({ ...task, ...started }))
@@ -403,7 +415,7 @@ export class HandlerContext
 
   readonly cancel = (id: number): void => {
     const task = this.#readTask('cancel', id)
-    if (task === undefined) forgetLater(this.#draft, id)
+    if (task === undefined && !this.#keepsSaved) forgetLater(this.#draft, id)
     if (!awaitsOutcome(task)) return
     const isUndetermined = task.type === 'request' || task.attempts > 0
     const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`

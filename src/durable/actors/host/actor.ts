@@ -7,6 +7,7 @@
 
 import { DateVerification } from '../../../actors/flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../../../actors/flaredb/region-supervisor/protocol.ts'
+import { hasClusterVersion } from '../../../actors/options.ts'
 import type {
   RegionDescriptor,
   RegionId,
@@ -180,6 +181,7 @@ class HostActor implements Actor<HostProtocol> {
       // (`hasWaitedForCode`). An age of 0 keeps such work waiting while this node cannot load the
       // current deployment.
       codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
+      hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys(), deps.isMemoryShort),
       usage: new UserUsage(context, limits),

@@ -20,7 +20,7 @@ import type { Scheduler } from './scheduler.ts'
 import { UserHandlers } from './user-handlers.ts'
 import type { UserUsage } from './user-usage.ts'
 
-export interface EnvironmentOptions extends Pick<ActorHost, 'limits'> {
+export interface EnvironmentOptions extends Pick<ActorHost, 'limits' | 'hasClusterVersion'> {
   readonly code: UserCode
   readonly usage: UserUsage
   readonly effects: EffectRunner
@@ -51,6 +51,7 @@ export class HostEnvironment implements ActorHost {
   readonly attempts: Reservations
   readonly usage: UserUsage
   readonly hasTime: ActorHost['hasTime']
+  readonly hasClusterVersion: ActorHost['hasClusterVersion']
   readonly checksumOf = checksumOf
   readonly #context: HostContext
 
@@ -62,6 +63,7 @@ export class HostEnvironment implements ActorHost {
     this.recoveredMs = options.region?.descriptor.recoveredMs
     this.limits = options.limits
     this.usage = options.usage
+    this.hasClusterVersion = options.hasClusterVersion
     this.hasTime = () => scheduler.fits(0)
     this.kinds = kindSettings(context, options)
     this.attempts = new Reservations({ code, effects, backlog, streams: () => this.subscriptions })

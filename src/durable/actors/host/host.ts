@@ -97,6 +97,8 @@ export interface HostServices extends SubscriptionBudgets {
    * deployment.
    */
   codeAgeMs(): number
+  /** Tells whether the formats of a cluster version may be written. */
+  hasClusterVersion(version: number): boolean
   /** A call that has not started after this long is withdrawn, because its caller has given up. */
   readonly waitMs: number
 }

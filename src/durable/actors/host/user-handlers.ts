@@ -140,6 +140,7 @@ export class UserHandlers implements HandlerRunner {
       nowMs,
       random: (bound) => (rerun.random[drawn++] ??= context.random(bound)),
       recoveredMs: host.recoveredMs,
+      hasClusterVersion: host.hasClusterVersion,
       limits: host.limits,
       notes,
       deployment: code.deployment?.(),
