@@ -23,6 +23,7 @@ import { decodeTokenChange } from './records.ts'
 import { Revoker } from './revoker.ts'
 import { TokenService } from './service.ts'
 import { Sessions } from './sessions.ts'
+import { WriteLimits } from './write-limits.ts'
 
 interface TokenComponentsDeps extends TokenDeps {
   readonly recordEvent: TokenAuditor
@@ -46,8 +47,9 @@ export class TokenComponents {
 
   constructor(deps: TokenComponentsDeps) {
     const keyring = new Keyring(deps)
-    const revoker = new Revoker(deps)
-    const credentials = new Credentials({ ...deps, revoker })
+    const limits = new WriteLimits(deps.clock)
+    const revoker = new Revoker({ ...deps, limits })
+    const credentials = new Credentials({ ...deps, revoker, limits })
     const verifier = new TokenVerifier(deps, keyring)
     const sessions = new Sessions({ ...deps, keyring, revoker })
     this.#deps = deps
@@ -74,7 +76,7 @@ export class TokenComponents {
     this.federation = new Federation(deps)
     this.issuers = new Issuers(deps)
     const minter = new TokenMinter(deps, keyring)
-    this.service = new TokenService({ ...deps, minter, verifier, sessions, revoker })
+    this.service = new TokenService({ ...deps, minter, verifier, sessions, revoker, limits })
   }
 
   /** Returns the token service for a client at this address. */

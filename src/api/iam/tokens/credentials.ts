@@ -5,12 +5,14 @@ import type { Bytes } from '../../../base/bytes.ts'
 import { failure, type Outcome, success } from '../../../core/access/outcome.ts'
 import { subjectOf } from '../../../core/access/subject.ts'
 import type { PrincipalRef } from '../../../core/access/types.ts'
+import { ORG_QUOTA_BYTES } from '../../../core/iam/org-usage.ts'
 import type { CredentialRecord, TokenChange } from '../../../core/iam/token/records.ts'
 import type { PlanMutation, Precondition } from '../../records/record-store.ts'
 import type { TokenDeps } from './deps.ts'
 import { isSameHash, newApiKey, parseApiKey } from './opaque-tokens.ts'
 import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
 import type { Revoker } from './revoker.ts'
+import type { WriteLimits } from './write-limits.ts'
 
 export interface NewCredential extends Omit<CredentialRecord, 'kind' | 'proof' | 'epoch'> {
   /** Registers a key pair. If undefined, an API key is generated. */
@@ -26,6 +28,7 @@ export interface CreatedCredential {
 export interface CredentialDeps
   extends Pick<TokenDeps, 'store' | 'cache' | 'randomBytes' | 'policy' | 'maxCredentials'> {
   readonly revoker: Revoker
+  readonly limits: WriteLimits
 }
 
 /**
@@ -49,6 +52,7 @@ export class Credentials {
   ): Promise<Outcome<CreatedCredential>> {
     const { cache, store } = this.#deps
     const { publicKey, ...rest } = request
+    if (!this.#deps.limits.admitCredential(rest.principal)) return TOO_OFTEN
     const replaced = this.#oneToReplace(rest.principal)
     const replacedKeys = replaced === undefined ? [] : [tokenRecordKey('credential', replaced)]
     const apiKey = publicKey === undefined ? newApiKey(this.#deps.randomBytes) : undefined
@@ -74,7 +78,7 @@ export class Credentials {
         if (replaced === undefined || old === undefined || !this.#isRevoked(old))
           return tooMany(this.#limit)
         changes.push({ kind: 'credential', id: replaced, record: undefined })
-      }
+      } else if (cache.credentialBytesBeside(rest.principal) >= ORG_QUOTA_BYTES) return ORG_FULL
       return success({ rows: changes.map(encodeTokenChange), value: changes, auditInfo })
     }
     const changed = await store.change([key, revocation, ...replacedKeys], plan, precondition)
@@ -178,6 +182,14 @@ const tooMany = (limit: number) =>
     'in-use',
     `the principal has ${limit} credentials, which is the limit; delete unused or expired ones`,
   )
+const ORG_FULL = failure(
+  'in-use',
+  `the credentials of this org have reached their limit of ${ORG_QUOTA_BYTES / 2 ** 20} MiB; delete unused or expired ones`,
+)
+const TOO_OFTEN = failure(
+  'too-often',
+  'too many credentials are being created for this tenant; try again in a second',
+)
 const NO_ISSUER = failure(
   'not-found',
   'must be federated/ISSUER#SUBJECT, with an issuer that is registered',

@@ -4,8 +4,8 @@
  */
 
 import type { AdminAuditInfo } from '../../../actors/chainfire/system/records.ts'
-import { type Outcome, success } from '../../../core/access/outcome.ts'
-import { subjectOf } from '../../../core/access/subject.ts'
+import { failure, type Outcome, success } from '../../../core/access/outcome.ts'
+import { parseSubject, subjectOf } from '../../../core/access/subject.ts'
 import type { PrincipalRef } from '../../../core/access/types.ts'
 import { type AccessClaims, REVOCATION_RETENTION_MS } from '../../../core/iam/token/claims.ts'
 import type { TokenChange } from '../../../core/iam/token/records.ts'
@@ -17,12 +17,18 @@ import type {
 } from '../../records/record-store.ts'
 import type { TokenDeps } from './deps.ts'
 import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
+import type { WriteLimits } from './write-limits.ts'
 
-type RevokerDeps = Pick<TokenDeps, 'store' | 'cache' | 'clock'>
+type RevokerDeps = Pick<TokenDeps, 'store' | 'cache' | 'clock'> & { readonly limits: WriteLimits }
 type ExtraWrites = Omit<Mutation<undefined>, 'value'>
 
 /** Each new revocation deletes up to this many expired ones, so they cannot accumulate. */
 const CLEANUP_BATCH = 16
+
+const TOO_OFTEN = failure(
+  'too-often',
+  'too many single tokens are being revoked, so this one was not; try again in a second, or end all tokens at once by deleting their key, or with `plasma iam revoke`',
+)
 
 /**
  * Returns the `cut` record that revokes everything issued to `id` so far. It advances the
@@ -42,8 +48,9 @@ export class Revoker {
     this.#deps = deps
   }
 
-  async revoke({ jti }: AccessClaims): Promise<Outcome<undefined>> {
+  async revoke({ jti, sub }: AccessClaims): Promise<Outcome<undefined>> {
     if (this.#deps.cache.isRevoked(jti)) return success(undefined)
+    if (!this.#deps.limits.admitRevocation(parseSubject(sub) as PrincipalRef)) return TOO_OFTEN
     return this.revokeWith(jti, [], () => success({ rows: [] }))
   }
 

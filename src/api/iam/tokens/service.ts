@@ -19,6 +19,7 @@ import { type ScopedPrincipal, STALE_POLICY, type TokenDeps } from './deps.ts'
 import { BOOTSTRAP_PREFIX, looksLikeApiKey, looksLikeRefreshToken } from './opaque-tokens.ts'
 import type { Revoker } from './revoker.ts'
 import type { ActiveSession, Sessions } from './sessions.ts'
+import type { WriteLimits } from './write-limits.ts'
 
 /** An authenticated OAuth client. */
 export interface OAuthClient extends ScopedPrincipal {
@@ -55,6 +56,7 @@ export interface TokenServiceDeps extends Pick<TokenDeps, 'catchUp' | 'issuer' |
   readonly verifier: TokenVerifier
   readonly sessions: Sessions
   readonly revoker: Revoker
+  readonly limits: WriteLimits
 }
 
 export class TokenService {
@@ -83,7 +85,10 @@ export class TokenService {
     return access.ok ? success({ access: access.value, refresh: undefined }) : access
   }
 
-  /** Starts a session for a principal that an external issuer has authenticated. */
+  /**
+   * Starts a session for a principal that an external issuer has authenticated. A principal that
+   * logs in very often gets only an access token, which needs no row.
+   */
   async issueForFederated(
     principal: PrincipalRef,
     requestedScope: string,
@@ -95,6 +100,10 @@ export class TokenService {
     if (!scope.ok) return scope
     if (!policy.isActive(principal)) return INACTIVE_FEDERATED
     const login = { principal, client: subjectOf(principal), scope: scope.value ?? '' }
+    if (!this.#deps.limits.admitSession(principal)) {
+      const access = await minter.issue({ ...login, scope: scope.value })
+      return access.ok ? success({ access: access.value, refresh: undefined }) : access
+    }
     const session = await sessions.begin(login, now.value)
     return session.ok ? this.#issueForSession(session.value, scope.value) : session
   }

@@ -4,6 +4,7 @@
  */
 
 import type { Problem } from '../../access/outcome.ts'
+import { ORG_QUOTA_BYTES, OrgUsage } from '../org-usage.ts'
 import { ownershipFor } from '../restrictions.ts'
 import { ESCALATION_ACTIONS } from '../rules.ts'
 import { charge } from '../step-limit.ts'
@@ -25,6 +26,7 @@ import {
 } from './validate.ts'
 
 const CHARACTERS_PER_STEP = 4
+const SYSTEM_LEVEL = 0
 
 export type Operation =
   | { readonly type: 'create'; readonly record: PolicyRecord }
@@ -52,11 +54,12 @@ export function validateChange(
 ): ChangeOutcome {
   const draft = new Draft(store)
   const guard = grantor && new EscalationGuard(grantor, store)
+  const growth = new OrgUsage()
   let index: number | undefined
   try {
     withinCallSteps(() => {
       for (index = 0; index < operations.length; index++)
-        applyOperation(operations[index] as Operation, store, draft, guard)
+        applyOperation(operations[index] as Operation, store, draft, guard, growth)
     })
     index = undefined
     checkReferences(draft)
@@ -73,6 +76,7 @@ function applyOperation(
   store: PolicyStore,
   draft: Draft,
   guard: EscalationGuard | undefined,
+  growth: OrgUsage,
 ): void {
   const after =
     operation.type === 'delete'
@@ -101,6 +105,26 @@ function applyOperation(
   if (after !== undefined) draft.put(after)
   else if (before !== undefined && 'deleted' in before.record) draft.put(toTombstone(before))
   else draft.remove(kind, id)
+  const grownBytes = growth.bytesOf(id)
+  growth.update(id, before?.record, draft.get(kind, id))
+  const isOver = store.usage.bytesOf(id) + growth.bytesOf(id) > ORG_QUOTA_BYTES
+  if (isOver && growth.bytesOf(id) > grownBytes && !mayExceedQuota(operation, guard))
+    throw new ChangeRejected(
+      'in-use',
+      `the records of org ${scopeOfId(id).org} have reached their limit of ${ORG_QUOTA_BYTES / 2 ** 20} MiB; delete bindings, roles or members of groups, or let a system administrator make this change`,
+    )
+}
+
+/**
+ * A full org must not keep anybody from disabling an account, or the system's administrators from
+ * restricting that org.
+ */
+function mayExceedQuota(operation: Operation, guard: EscalationGuard | undefined): boolean {
+  if (guard === undefined || operation.type === 'delete') return true
+  const { of: kind, record } = operation.record
+  if (operation.type === 'update' && 'disabled' in record) return true
+  const resource = { kind, id: record.id, ...scopeOfId(record.id) }
+  return guard.levelFor(`iam:${kind}:${operation.type}`, resource) === SYSTEM_LEVEL
 }
 
 const findRecord = (draft: Draft, kind: RecordKind, id: string): PolicyRecord | undefined => {

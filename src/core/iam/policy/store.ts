@@ -2,6 +2,7 @@
 
 import { OrderedMap } from '../../../base/ordered-map.ts'
 import type { PrincipalKind, PrincipalRef } from '../../access/types.ts'
+import { OrgUsage } from '../org-usage.ts'
 import { compilePolicy, type PolicyDelta, Snapshot } from '../snapshot.ts'
 import type { Binding } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
@@ -161,6 +162,7 @@ export interface PolicyEntry<T> {
 type Tables = { readonly [K in RecordKind]: OrderedMap<PolicyEntry<RecordTypes[K]>> }
 
 export class PolicyStore implements RecordSource {
+  readonly usage = new OrgUsage()
   readonly #tables = Object.fromEntries(
     RECORD_KINDS.map((kind) => [kind, new OrderedMap()]),
   ) as unknown as Tables
@@ -253,6 +255,7 @@ export class PolicyStore implements RecordSource {
     const before = this.get(kind, id)
     this.#compiler.recordChange(kind, id, before, record)
     this.#references.update(kind, id, before, record)
+    this.usage.update(id, before, record)
     this.#lists.delete(kind)
     if (kind === 'project') this.#tenancy = undefined
     this.advanceTo(revision)

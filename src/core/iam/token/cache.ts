@@ -5,6 +5,7 @@
 
 import { subjectOf } from '../../access/subject.ts'
 import type { PrincipalRef } from '../../access/types.ts'
+import { OrgUsage } from '../org-usage.ts'
 import type { Revocations } from './claims.ts'
 import type { CredentialRecord, IssuerRecord, KeyringRecord, TokenChange } from './records.ts'
 
@@ -13,6 +14,7 @@ class Tables {
   readonly credentials = new Map<string, CredentialRecord>()
   /** The same records, by the subject of their principal and then by ID. */
   readonly credentialsByOwner = new Map<string, Map<string, CredentialRecord>>()
+  readonly credentialUsage = new OrgUsage()
   readonly issuers = new Map<string, IssuerRecord>()
   /** The time until which each revocation is retained. */
   readonly revoked = new Map<string, number>()
@@ -49,6 +51,7 @@ class Tables {
   #putOwned(owner: PrincipalRef, id: string, record: CredentialRecord | undefined): void {
     const subject = subjectOf(owner)
     const owned = this.credentialsByOwner.get(subject) ?? new Map<string, CredentialRecord>()
+    this.credentialUsage.update(orgIdOf(owner), countedOf(owned.get(id)), countedOf(record))
     put(owned, id, record)
     put(this.credentialsByOwner, subject, owned.size > 0 ? owned : undefined)
   }
@@ -83,6 +86,11 @@ export class TokenCache implements Revocations {
 
   credentialsOf(owner: PrincipalRef): ReadonlyMap<string, CredentialRecord> {
     return this.#current.credentialsByOwner.get(subjectOf(owner)) ?? new Map()
+  }
+
+  /** The size of all credentials in the owner's org, or 0 if the owner belongs to no org. */
+  credentialBytesBeside(owner: PrincipalRef): number {
+    return this.#current.credentialUsage.bytesOf(orgIdOf(owner))
   }
 
   get issuers(): ReadonlyMap<string, IssuerRecord> {
@@ -134,6 +142,13 @@ export class TokenCache implements Revocations {
     return undefined
   }
 }
+
+/** The subject of a federated principal may have slashes, but they name no org. */
+const orgIdOf = ({ kind, id }: PrincipalRef): string => (kind === 'federated' ? '' : id)
+
+/** As JSON, the bytes of a proof would count ten times their size. */
+const countedOf = (record: CredentialRecord | undefined) =>
+  record && { ...record, proof: ' '.repeat(record.proof.length) }
 
 function put<T>(map: Map<string, T>, id: string, value: T | undefined): void {
   if (value === undefined) map.delete(id)

@@ -10,6 +10,7 @@ import { decide } from '../../../../src/core/iam/decide.ts'
 import { DecisionBudget } from '../../../../src/core/iam/decision-budget.ts'
 import { disclose } from '../../../../src/core/iam/disclosure.ts'
 import { explain } from '../../../../src/core/iam/explain.ts'
+import { ORG_QUOTA_BYTES, quotaBytesOf } from '../../../../src/core/iam/org-usage.ts'
 import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
 import { whatCan, whoCan } from '../../../../src/core/iam/reverse.ts'
 import { countSteps } from '../../../../src/core/iam/step-limit.ts'
@@ -327,4 +328,28 @@ it("a tenant's web of groups around a system group does not stop the removal of 
     policy.records.put(group(`${id}-out`, ...inner), 1)
   }
   assert.equal(policy.change(root, update(group('ops'))), 'done', policy.error)
+})
+
+it("an org's records have a quota, which stops neither deletions nor the system's administrators", () => {
+  const ci = { kind: 'service-account', id: 'acme/ci' } as const
+  const large = (index: number) => role(`acme/large${index}`, WIDE)
+  const count = Math.floor(ORG_QUOTA_BYTES / quotaBytesOf(large(10_000).record))
+  const ciRecord = (disabled: boolean): PolicyRecord => ({
+    of: ci.kind,
+    record: { id: ci.id, title: '', disabled, deleted: false },
+  })
+  const policy = policyWith(ciRecord(false), ...times(count, (index) => large(10_000 + index)))
+  const permission = permissionFor('iam:role:get')
+  const more = (prefix: string) =>
+    times(20, (index) => create(role(`${prefix}${index}`, permission)))
+
+  assert.equal(policy.change(olga, ...more('acme/a')), 'in-use')
+  assert.match(policy.error, /records of org acme have reached their limit/)
+  assert.equal(policy.change(zed, ...more('zeta/a')), 'done')
+  assert.equal(policy.change(root, ...more('acme/b')), 'done')
+  assert.equal(policy.change(olga, update(ciRecord(true))), 'done')
+
+  const deletions = times(10, (index) => remove('role', `acme/large${10_000 + index}`))
+  assert.equal(policy.change(olga, ...deletions), 'done')
+  assert.equal(policy.change(olga, ...more('acme/a')), 'done')
 })
