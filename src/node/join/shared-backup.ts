@@ -1,7 +1,7 @@
 /**
  * Passes a member's bucket on to a joining node, so that the backups outlive the node for which
  * they were first configured. A directory is not passed on, because another machine may not have
- * it.
+ * it. Only a voter gets the bucket, because its key can read and delete all backups.
  *
  * The files that `backup.s3` names travel as further settings, whose keys begin with `file:`. A
  * node of Plasma 0.5 ignores them, like all keys that it does not know.
@@ -23,7 +23,7 @@ export interface SharedBackup {
 }
 
 /** Runs on the member. The values of the settings are JSON. */
-export function sharedBackup({ node, backup }: NodeConfig): SharedBackup {
+export function sharedBackup({ node, backup }: NodeConfig, isVoter: boolean): SharedBackup {
   const { directory, s3, recipients, intervalSeconds, keep, expected } = backup
   // A node that gets another destination must encrypt and keep its backups like the others.
   const policy = (directory ?? s3) ? { recipients, intervalSeconds, keep } : {}
@@ -37,6 +37,7 @@ export function sharedBackup({ node, backup }: NodeConfig): SharedBackup {
   })
   if (directory !== undefined) return notShared(`those of ${node} go to a directory`)
   if (s3 === undefined) return { settings: withoutBucket }
+  if (!isVoter) return notShared('only a voter inherits the bucket and its key')
   for (const [key, value] of Object.entries(s3)) values[`backup.s3.${key}`] = value
   for (const key of S3_FILE_KEYS) {
     const file = s3[key]

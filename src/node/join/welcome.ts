@@ -92,11 +92,11 @@ async function reply(
     return { type: 'refusal', ...result }
   }
   const { roster, warnings } = result
-  const peer = roster.members.find((member) => member.key === key)?.name
-  log.info({ ...fields, peer }, 'ticket redeemed')
+  const joiner = roster.members.find((member) => member.key === key)
+  log.info({ ...fields, peer: joiner?.name }, 'ticket redeemed')
   const cluster = must(membership.directory.identity.cluster, 'a member has a cluster')
   const found = issuer()
-  const backup = sharedBackup(config)
+  const backup = sharedBackup(config, joiner?.role === 'voter')
   const welcome: Welcome = {
     cluster: { name: cluster.name, members: cluster.members, settings: cluster.settings, roster },
     config: [...sharedConfig(config), ...backup.settings],

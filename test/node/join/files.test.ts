@@ -52,7 +52,7 @@ async function joinFrom(
   const directory = mkdtempSync(join(root, name))
   const welcome = {
     cluster: { name: 'demo', members: ['a'], settings: [], roster },
-    config: [...sharedConfig(member), ...sharedBackup(member).settings],
+    config: [...sharedConfig(member), ...sharedBackup(member, true).settings],
     exposed: { client: true, http: false },
     tls: { ca: readTlsFiles(tlsOf(member)).files.ca, issuer: issuerOf(member) },
     dataBytes: 0,
@@ -200,9 +200,10 @@ it('a joiner inherits a bucket with its files, but no directory', async () => {
   const file = backup.s3?.secretAccessKeyFile ?? ''
   assert.deepEqual([backup.s3?.url, backup.keep], ['s3://b/p', 3])
   assert.deepEqual([readFileSync(file, 'utf8'), statSync(file).mode & 0o77], ['of the bucket\n', 0])
+  assert.doesNotMatch(JSON.stringify(sharedBackup(member, false).settings), /s3|of the bucket/)
   const own = (await joinFrom(member, 'c', 'backup.directory=own')).backup
   assert.deepEqual([own.s3, own.keep], [undefined, 3])
   const local = load(join(root, 'a.yaml'), 'backup.directory=/backups')
   assert.equal((await joinFrom(local, 'd')).backup.directory, undefined)
-  assert.match(sharedBackup(local).warning ?? '', /takes no backups/)
+  assert.match(sharedBackup(local, true).warning ?? '', /takes no backups/)
 })
