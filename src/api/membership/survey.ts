@@ -20,7 +20,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { VERSION_0_6 } from '../../base/versions.ts'
 import { type Finding, findingOf, mergeFindings } from '../../core/health/findings.ts'
 import { peerOf } from '../../core/membership/group-plan.ts'
-import { indirectLinksAmong, type PeerLink } from '../../core/membership/indirect-links.ts'
+import type { PeerLink } from '../../core/membership/indirect-links.ts'
 import { nodesOf, type Roster, replicasOf } from '../../core/membership/roster.ts'
 import {
   describeQuorum,
@@ -29,6 +29,7 @@ import {
   stoppedBy,
   type Tolerance,
   toleranceOf,
+  withLinks,
 } from '../../core/membership/tolerance.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 
@@ -141,10 +142,10 @@ class Survey {
     const onStores = new Set(present.flatMap(({ name, isOnStores }) => (isOnStores ? name : [])))
     // A node that has stopped answering since it reported its links cannot relay either.
     const links = new Map([...this.#links].filter(([node]) => this.#running.has(node)))
-    const quorums = withoutRepeats(all, onStores).map((quorum) => {
-      const indirectLinks = indirectLinksAmong(quorum.healthy.toSorted(), links)
-      return indirectLinks.length > 0 ? { ...quorum, indirectLinks } : quorum
-    })
+    const system = all[this.#deps.groups.findIndex(({ id }) => id === SYSTEM)]
+    const quorums = withoutRepeats(all, onStores).map((quorum) =>
+      withLinks(quorum, onStores.has(quorum.name) ? system : undefined, links),
+    )
     const zones = new Map([...this.#zones].filter(([node]) => nodes.includes(node as NodeName)))
     const findings = mergeFindings([...this.#findings, ...this.#compareNodes(all, quorums)])
     return { ...toleranceOf(quorums, zones), nodes, quorums, findings }

@@ -106,6 +106,7 @@ async function judge(
     short.healthy.length === short.voters &&
     !short.isChanging &&
     !short.indirectLinks &&
+    !short.system &&
     !short.withoutCode
   if (!isAtItsBest) return refusal(`${reason}. At the moment, ${describeQuorum(short)}`)
   return {

@@ -7,7 +7,7 @@
  * direct.
  */
 
-import type { IndirectLink } from './indirect-links.ts'
+import { type IndirectLink, indirectLinksAmong, type PeerLink } from './indirect-links.ts'
 
 /**
  * The search for nodes whose loss breaks links takes exponential time, so it tries, and promises,
@@ -46,6 +46,11 @@ export interface Quorum {
   readonly isChanging?: boolean
   /** The pairs of healthy voters that have no direct link. Default: none. */
   readonly indirectLinks?: readonly IndirectLink[]
+  /**
+   * The system group, which a region's leader needs for timestamps and routes. Its `indirectLinks`
+   * are those between its voters and this group's. It is left out if all such links are direct.
+   */
+  readonly system?: Quorum
 }
 
 export interface Tolerance {
@@ -75,20 +80,46 @@ export function spareVoters(
 }
 
 /**
- * Whether some voter could still lead the group without the `lost` nodes, because it would reach a
- * majority.
+ * Whether the group would have a leader without the `lost` nodes, and that leader could serve.
+ *
+ * It is not enough that one voter would reach a majority, because those others refuse to elect it
+ * if its log is behind theirs. In a majority whose voters all reach each other, the one with the
+ * longest log can win.
  */
 function survives(quorum: Quorum, lost: readonly string[]): boolean {
-  const { indirectLinks = [] } = quorum
-  const broken = indirectLinks.filter(({ relays }) => relays.every((node) => lost.includes(node)))
-  const canLead = (leader: string): boolean => {
-    const cutOff = broken
-      .filter(({ ends }) => ends.includes(leader))
-      .flatMap(({ ends }) => ends.filter((end) => end !== leader))
-    return spareVoters(quorum, [...lost, ...cutOff]) >= 0
+  const { healthy, indirectLinks = [], system } = quorum
+  const canServe = (node: string): boolean =>
+    !lost.includes(node) &&
+    reachesMajority(node, quorum, lost) &&
+    (system === undefined || reachesMajority(node, system, lost))
+  const needed = [...healthy, ...indirectLinks.flatMap(({ relays }) => relays)]
+  // A group that loses nothing keeps its leader, and needs no election.
+  if (!lost.some((node) => needed.includes(node))) return leadersOf(quorum).some(canServe)
+  const broken = brokenLinks(quorum, lost)
+  const canElectWithout = (left: readonly string[]): boolean => {
+    if (spareVoters(quorum, left) < 0) return false
+    const link = broken.find(({ ends }) => !ends.some((end) => left.includes(end)))
+    if (link !== undefined) return link.ends.some((end) => canElectWithout([...left, end]))
+    return leadersOf(quorum).some((node) => !left.includes(node) && canServe(node))
   }
-  return leadersOf(quorum).some((node) => !lost.includes(node) && canLead(node))
+  return canElectWithout(lost)
 }
+
+const brokenLinks = ({ indirectLinks = [] }: Quorum, lost: readonly string[]): IndirectLink[] =>
+  indirectLinks.filter(({ relays }) => relays.every((node) => lost.includes(node)))
+
+function reachesMajority(node: string, quorum: Quorum, lost: readonly string[]): boolean {
+  const cutOff = brokenLinks(quorum, lost)
+    .filter(({ ends }) => ends.includes(node))
+    .flatMap(({ ends }) => ends.filter((end) => end !== node))
+  return spareVoters(quorum, [...lost, ...cutOff]) >= 0
+}
+
+/** Returns all the indirect links on which the group depends. */
+const linksOf = ({ indirectLinks = [], system }: Quorum): IndirectLink[] => [
+  ...indirectLinks,
+  ...(system?.indirectLinks ?? []),
+]
 
 const leadersOf = ({ healthy, withoutCode = [] }: Quorum): string[] =>
   healthy.filter((node) => !withoutCode.includes(node))
@@ -101,16 +132,19 @@ export const stoppedBy = (quorums: readonly Quorum[], lost: readonly string[]): 
   quorums.filter((quorum) => !survives(quorum, lost))
 
 /**
- * Returns how many more nodes the group can lose, whether they are voters or relays, or -1 if it
- * has no majority.
+ * Returns how many more nodes the group can lose after the `stopped` ones, whether they are voters
+ * or relays, or -1 if it has no majority.
  */
-function spareNodesOf(quorum: Quorum): number {
-  const { healthy, indirectLinks = [] } = quorum
-  if (indirectLinks.length === 0) return Math.min(spareVoters(quorum), leadersOf(quorum).length - 1)
-  const limit = Math.min(spareVoters(quorum), MAX_SEARCHED_LOSSES)
+function spareNodesOf(quorum: Quorum, stopped: readonly string[] = []): number {
+  const left = (nodes: readonly string[]) => nodes.filter((node) => !stopped.includes(node))
+  const links = linksOf(quorum).filter(({ ends }) => left(ends).length === 2)
+  const spareByCount = spareVoters(quorum, stopped)
+  if (links.length === 0) return Math.min(spareByCount, left(leadersOf(quorum)).length - 1)
+  const limit = Math.min(spareByCount, MAX_SEARCHED_LOSSES)
   // At most `limit` nodes are removed, so a link with more relays than that cannot break.
-  const scarceRelays = indirectLinks.flatMap(({ relays }) => (relays.length <= limit ? relays : []))
-  const candidates = [...new Set([...healthy, ...scarceRelays])]
+  const scarceRelays = links.flatMap(({ relays }) => (left(relays).length <= limit ? relays : []))
+  const voters = [...quorum.healthy, ...(quorum.system?.healthy ?? [])]
+  const candidates = left([...new Set([...voters, ...scarceRelays])])
   const survivesAnyMore = (count: number, lost: readonly string[], from: number): boolean =>
     count === 0
       ? survives(quorum, lost)
@@ -118,27 +152,38 @@ function spareNodesOf(quorum: Quorum): number {
           (node, i) => i < from || survivesAnyMore(count - 1, [...lost, node], i + 1),
         )
   let spare = -1
-  while (spare < limit && survivesAnyMore(spare + 1, [], 0)) spare++
+  while (spare < limit && survivesAnyMore(spare + 1, stopped, 0)) spare++
   return spare
 }
 
 /** Returns the groups that could not lose `spare` more nodes after the `lost` ones. */
-export function shortOfSpares(
+export const shortOfSpares = (
   quorums: readonly Quorum[],
   lost: readonly string[],
   spare: number,
-): Quorum[] {
-  const isLeft = (node: string): boolean => !lost.includes(node)
-  return quorums.filter((quorum) => {
-    if (!survives(quorum, lost)) return true
-    const indirectLinks = (quorum.indirectLinks ?? [])
-      .filter(({ ends }) => ends.every(isLeft))
-      .map(({ ends, relays }) => ({ ends, relays: relays.filter(isLeft) }))
-    return (
-      spare > 0 &&
-      spareNodesOf({ ...quorum, healthy: quorum.healthy.filter(isLeft), indirectLinks }) < spare
-    )
-  })
+): Quorum[] =>
+  quorums.filter(
+    (quorum) => !survives(quorum, lost) || (spare > 0 && spareNodesOf(quorum, lost) < spare),
+  )
+
+/**
+ * Adds the links that a group depends on. `system` is the system group, if this group needs that
+ * too. `reports` has the links of each running node that has reported them.
+ */
+export function withLinks(
+  quorum: Quorum,
+  system: Quorum | undefined,
+  reports: ReadonlyMap<string, readonly PeerLink[]>,
+): Quorum {
+  const indirectLinks = indirectLinksAmong(quorum.healthy.toSorted(), reports)
+  const linked = indirectLinks.length > 0 ? { ...quorum, indirectLinks } : quorum
+  if (system === undefined) return linked
+  const both = [...new Set([...quorum.healthy, ...system.healthy])].sort()
+  const joins = (a: string, b: string) => quorum.healthy.includes(a) && system.healthy.includes(b)
+  const between = indirectLinksAmong(both, reports).filter(
+    ({ ends: [a, b] }) => joins(a, b) || joins(b, a),
+  )
+  return between.length > 0 ? { ...linked, system: { ...system, indirectLinks: between } } : linked
 }
 
 /** Whether the group is known to have a leader. */
@@ -150,7 +195,7 @@ export const hasLeader = ({ healthy, sick = [] }: Quorum): boolean =>
  * group's most fragile link.
  */
 export function describeQuorum(quorum: Quorum): string {
-  const { name, voters, healthy, sick = [], isChanging, indirectLinks = [] } = quorum
+  const { name, voters, healthy, sick = [], isChanging } = quorum
   if (!hasLeader(quorum)) return `${name} has no leader`
   if (isChanging) return `${name} is changing its voters`
   const names = healthy.length > 0 ? ` (${healthy.toSorted().join(', ')})` : ''
@@ -158,7 +203,7 @@ export function describeQuorum(quorum: Quorum): string {
   const health = `${name} has ${healthy.length} of ${voters} voters healthy${names}${reasons && `, while ${reasons}`}`
   if (quorum.withoutCode?.length)
     return `${health}, but ${quorum.withoutCode.join(' and ')} cannot run the deployed code`
-  const [link] = indirectLinks.toSorted((a, b) => a.relays.length - b.relays.length)
+  const [link] = linksOf(quorum).toSorted((a, b) => a.relays.length - b.relays.length)
   if (link === undefined) return health
   const state =
     link.relays.length === 0 ? 'is down' : `needs ${link.relays.join(' or ')} as its relay`

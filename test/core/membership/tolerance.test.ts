@@ -6,7 +6,12 @@ import fc from 'fast-check'
 import { subsetsOf, survives } from '../../../sim/placement/model.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { indirectLinksAmong } from '../../../src/core/membership/indirect-links.ts'
-import { shortOfSpares, stoppedBy, toleranceOf } from '../../../src/core/membership/tolerance.ts'
+import {
+  shortOfSpares,
+  stoppedBy,
+  toleranceOf,
+  withLinks,
+} from '../../../src/core/membership/tolerance.ts'
 
 const NODES = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1', 'd1']
 const ZONES = new Map(NODES.map((node) => [node, node.slice(0, 1)]))
@@ -84,15 +89,24 @@ test('with links that are relayed or down, the spare nodes and each verdict are 
     fc.property(fc.subarray(NODES, { minLength: 3 }), transports, (voters, chosen) => {
       const direct = new Map(pairs.flatMap((pair, i) => (chosen[i] ? [[pair, chosen[i]]] : [])))
       const { routeOf, reports } = networkOf(direct)
+      const quorums = [
+        withLinks({ name: 'g', voters: voters.length, healthy: voters }, undefined, reports),
+      ]
+      const relays = quorums
+        .flatMap((each) => each.indirectLinks ?? [])
+        .flatMap((each) => each.relays)
       const isFatal = (lost: readonly string[]) => {
         const running = NODES.filter((node) => !lost.includes(node))
         const left = voters.filter((node) => running.includes(node))
-        const votesFor = (leader: string) =>
-          left.filter((node) => node === leader || routeOf(leader, node, running)).length
-        return left.every((leader) => 2 * votesFor(leader) <= voters.length)
+        const reaches = (a: string, b: string) => a === b || routeOf(a, b, running) !== undefined
+        const majorities = subsetsOf(left).filter(({ length }) => 2 * length > voters.length)
+        const reachesAll = (nodes: readonly string[]) => (a: string) =>
+          nodes.every((b) => reaches(a, b))
+        const keepsLeader = !lost.some((node) => [...voters, ...relays].includes(node))
+        return !majorities.some((nodes) =>
+          keepsLeader ? nodes.some(reachesAll(nodes)) : nodes.every(reachesAll(nodes)),
+        )
       }
-      const indirectLinks = indirectLinksAmong(voters, reports)
-      const quorums = [{ name: 'group', voters: voters.length, healthy: voters, indirectLinks }]
       const fatal = subsetsOf(NODES).filter(isFatal)
       assert.deepEqual(
         subsetsOf(NODES).filter((lost) => stoppedBy(quorums, lost).length > 0),
@@ -117,6 +131,28 @@ test('a group cannot lose the only relay of its voters, even if that node does n
   )
 })
 
+test('a voter that alone would reach a majority is not enough, because its log may be behind', () => {
+  const healthy = ['n1', 'n2', 'n3', 'n4', 'n5']
+  const indirectLinks = [{ ends: ['n1', 'n2'], relays: [] }] as const
+  const quorums = [{ name: 'group', voters: 5, healthy, indirectLinks }]
+  assert.equal(stoppedBy(quorums, ['n4', 'n5']).length, 1)
+  assert.equal(stoppedBy(quorums, ['n1', 'n5']).length, 0)
+})
+
+test('a region does not survive in a part of the network that cannot reach the system group', () => {
+  const [voters, stores] = [
+    ['a1', 'a2', 'b1'],
+    ['b1', 'c1', 'd1'],
+  ]
+  const pairs = ['a1,a2', 'a1,b1', 'a2,b1', 'b1,c1', 'b1,d1', 'c1,d1']
+  const { reports } = networkOf(new Map(pairs.map((pair) => [pair, 'udp'])))
+  const system = { name: 'system', voters: 3, healthy: voters }
+  const region = withLinks({ name: 'region', voters: 3, healthy: stores }, system, reports)
+  assert.deepEqual(stoppedBy([system, region], ['b1']), [region])
+  assert.deepEqual(stoppedBy([system, region], ['c1']), [])
+  assert.equal(toleranceOf([system, region], new Map()).spareNodes, 0)
+})
+
 test('while some link is not direct, a group promises to survive at most three lost nodes', () => {
   const healthy = Array.from({ length: 11 }, (_, i) => `n${i + 1}`)
   const direct = { name: 'group', voters: healthy.length, healthy }
@@ -124,7 +160,7 @@ test('while some link is not direct, a group promises to survive at most three l
   assert.equal(toleranceOf([direct], new Map()).spareNodes, 5)
   assert.equal(toleranceOf([relayed], new Map()).spareNodes, 3)
   // The verdict on particular nodes needs no search, so it stays exact.
-  assert.deepEqual(stoppedBy([relayed], healthy.slice(2, 7)), [])
+  assert.deepEqual(stoppedBy([relayed], healthy.slice(1, 6)), [])
 })
 
 test('a group that is changing its voters can do without none of them', () => {
