@@ -6,7 +6,6 @@
 // @covers src/storage/values src/storage/level src/actors/flaredb/rows/value-area.ts
 
 import assert from 'node:assert/strict'
-import { createHash } from 'node:crypto'
 import { globSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'node:test'
@@ -14,14 +13,14 @@ import { FLARE_OPERATION_NAMES, type WorkloadSpec } from '../../sim/engine/fault
 import { FlareLoad } from '../../sim/flaredb/real-load.ts'
 import { Clock } from '../../sim/real/history.ts'
 import { RealHost } from '../../sim/real/host.ts'
-import { type FlareClient, textOf } from '../../src/client/flaredb/index.ts'
+import type { FlareClient } from '../../src/client/flaredb/index.ts'
+import { BATCH_ROWS, checkBatches, writeBatch } from '../support/bulk-rows.ts'
 import { until } from '../support/cluster.ts'
 import { FlareCluster } from '../support/flare-cluster.ts'
 import { IS_FULL_TIER } from '../support/tier.ts'
 
 const KILLS = IS_FULL_TIER ? 50 : 4
 const BATCHES_PER_KILL = IS_FULL_TIER ? 160 : 16
-const BATCH_ROWS = 250
 /** In the first rounds, most values go to a namespace that is dropped, so the others must move. */
 const ROUNDS_WITH_GARBAGE = 3
 const GARBAGE_PER_BATCH = 3
@@ -34,35 +33,11 @@ const WORKLOAD: WorkloadSpec = {
   ...{ mix: FLARE_OPERATION_NAMES, background: [] },
 }
 
-const digestOf = (text: string): string => createHash('md5').update(text).digest('hex')
-const valueFor = (key: string): string => digestOf(key).repeat(32)
-
 /** The collector may remove a file between the listing and its measurement. */
 const valueFileBytes = (data: string): number =>
   globSync(join(data, 'store', 'versions-*.seg'))
     .map((path) => statSync(path, { throwIfNoEntry: false })?.size ?? 0)
     .reduce((sum, size) => sum + size, 0)
-
-/** Writes a batch until all its parts are acknowledged. Repeating a part changes no value. */
-function write(db: FlareClient, namespace: string, batch: number): Promise<void> {
-  const ops = Array.from({ length: BATCH_ROWS }, (_, row) => {
-    const key = `${digestOf(String(batch))}/${row}`
-    return { op: 'put', key, value: valueFor(key) } as const
-  })
-  let failure: unknown
-  return until(
-    PATIENCE_MS,
-    () => `batch ${batch} failed: ${failure}`,
-    async () => {
-      const parts = await db
-        .namespace(namespace)
-        .batch(ops)
-        .catch((error) => [{ error }])
-      failure = parts.find(({ error }) => error !== undefined)?.error
-      return failure === undefined
-    },
-  )
-}
 
 /** Retries a change of a namespace, whose first attempt may have been applied. */
 const untilExists = (db: FlareClient, name: string, exists: boolean): Promise<void> =>
@@ -83,9 +58,9 @@ async function loadRound(db: FlareClient, round: number): Promise<void> {
   async function work(): Promise<void> {
     while (next < (round + 1) * BATCHES_PER_KILL) {
       const batch = next++
-      await write(db, 'loaded', batch)
+      await writeBatch(db.namespace('loaded'), batch)
       for (let i = 0; garbage && i < GARBAGE_PER_BATCH; i++)
-        await write(db, garbage, batch + i / 10)
+        await writeBatch(db.namespace(garbage), batch + i / 10)
     }
   }
   await Promise.all([work(), work(), work()])
@@ -125,12 +100,8 @@ it('keeps every value through kills, and frees the space of those that are dropp
   t.diagnostic(`${calls.length} checked calls`)
   assert.deepEqual(violations, [])
 
-  let rows = 0
-  for await (const { key, value } of db.namespace('loaded').scan({ timeoutMs: PATIENCE_MS })) {
-    assert.equal(textOf(value), valueFor(textOf(key)))
-    rows++
-  }
-  assert.equal(rows, KILLS * BATCHES_PER_KILL * BATCH_ROWS)
+  await checkBatches(db.namespace('loaded'), KILLS * BATCHES_PER_KILL)
+  const rows = KILLS * BATCHES_PER_KILL * BATCH_ROWS
   await cluster.assertConsistent(PATIENCE_MS, '--namespace', 'loaded')
 
   const fileBytes = () => nodes.nodes.map(({ data }) => valueFileBytes(data))

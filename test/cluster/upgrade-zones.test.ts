@@ -1,6 +1,7 @@
 /**
  * Upgrades five voters in three zones and a learner from the previous release, rolls them back,
  * upgrades them again and finalizes. Work of every kind is in flight during each of these changes.
+ * In the full tier, the cluster has 2 GB of data.
  */
 
 // @covers upgrades src/core/membership/replication.ts src/durable/actors/{index,for-workflows}.ts
@@ -12,13 +13,16 @@ import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { buildRelease, projectOf, unlessInHistory } from '../releases/build.ts'
 import { type Finish, holdAttempt, queueTimes, startJob } from '../releases/lasting-work.ts'
 import { Load } from '../releases/load.ts'
+import { MergingLoad } from '../releases/merging-load.ts'
 import { OWN_VERSION, PREVIOUS, type Release } from '../releases/releases.ts'
 import { RunsInFlight } from '../releases/runs-in-flight.ts'
 import { actorFile, settles } from '../releases/services.ts'
+import { checkBatches, writeBatch } from '../support/bulk-rows.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { awaitCredential, createFirstAdministrator } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
+import { IS_FULL_TIER } from '../support/tier.ts'
 
 const VOTERS = ['n1', 'n2', 'n3', 'n4', 'n5']
 const LEARNER = VOTERS.length
@@ -26,6 +30,10 @@ const LEARNER = VOTERS.length
  * The learner has a zone to itself, so a release that took it for a store would put replicas on it.
  */
 const ZONES = ['a', 'a', 'b', 'b', 'c', 'd']
+const BULK = 'bulk'
+/** A batch has 250 rows of 1 kB. */
+const FIRST_BATCHES = IS_FULL_TIER ? 8000 : 20
+const BATCHES_PER_RESTART = IS_FULL_TIER ? 20 : 1
 
 for (const previous of PREVIOUS) {
   const name = `five voters and a learner upgrade from ${previous.release} without losing or repeating work`
@@ -36,15 +44,36 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   const { program: old, libraries } = await buildRelease(previous)
   const cluster = await startCluster(t, old)
   await cluster.run(['deploy', join(projectOf(old, cluster.directory), 'backlogs.ts')], old)
+  const target = { endpoints: cluster.endpoints, token: cluster.token }
+  // 0.5.0 can lose a batch that has a session if its regions have just merged. So the batches have
+  // sessions only while no node runs that release.
+  const flare = connectFlare({ ...target, sessions: false })
+  const withSessions = connectFlare(target)
+  const merging = new MergingLoad(flare)
+  t.after(() => {
+    merging.stop()
+    for (const each of [flare, withSessions]) each.close()
+  })
+  let batches = 0
+  async function loadRows(count: number): Promise<void> {
+    const end = batches + count
+    async function work(): Promise<void> {
+      while (batches < end) await writeBatch(flare.namespace(BULK), batches++)
+    }
+    await Promise.all([work(), work()])
+  }
+  await flare.admin.createNamespace(BULK)
+  await loadRows(FIRST_BATCHES)
+  await merging.start()
+
   let isWriting = true
   const load = new Load(cluster, 'old', libraries, () => (isWriting ? 'the upgrade' : undefined))
   const { client, errands } = load.connected
-  const flare = connectFlare({ endpoints: cluster.endpoints, token: cluster.token })
   const workers = new AbortController()
   t.after(() => {
     isWriting = false
     workers.abort()
-    for (const each of [load.connected, flare]) each.close()
+    load.connected.close()
   })
 
   let rounds = 0
@@ -71,14 +100,20 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
    */
   async function install(program: string): Promise<void> {
     const leader = await cluster.leader()
+    merging.writer = flare
+    await merging.progress()
     cluster.program = program
     for (const i of ZONES.keys()) {
-      await cluster.child(i).stop(i === leader ? 'SIGKILL' : 'SIGTERM')
-      await startNode(cluster, i)
+      const restart = async (): Promise<void> => {
+        await cluster.child(i).stop(i === leader ? 'SIGKILL' : 'SIGTERM')
+        await startNode(cluster, i)
+      }
+      await Promise.all([restart(), loadRows(BATCHES_PER_RESTART)])
       await cluster.waitForLinks()
       await cluster.waitForCatchUp()
     }
-    await load.progress()
+    if (program === PLASMA) merging.writer = withSessions
+    await Promise.all([load.progress(), merging.progress()])
   }
 
   /** Returns the different sets of stores on which regions have their voting replicas. */
@@ -108,7 +143,8 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   assert.equal(JSON.parse(await cluster.run(['upgrade', 'finalize'])).clusterVersion, OWN_VERSION)
   // A voter dies just after the finalization.
   await cluster.kill(1)
-  await startNode(cluster, 1)
+  await Promise.all([startNode(cluster, 1), loadRows(10 * BATCHES_PER_RESTART)])
+  await merging.progress()
   await cluster.run(['deploy', actorFile('backlogs'), '--check', 'all'])
   await checkPlacement()
 
@@ -119,6 +155,8 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await Promise.all([finishLast(), finishLasting(), runs.finish(client)])
   await runs.check(client)
   await load.check()
+  t.diagnostic(await merging.check())
+  await checkBatches(flare.namespace(BULK), batches)
 }
 
 const startNode = (cluster: TestCluster, i: number) =>

@@ -69,7 +69,6 @@ function checkNotOfVersion05(data: string): void {
   if (!existsSync(marker)) return
   throw new NodeError(
     `${data} was written by Plasma 0.5, whose replicated actors this release cannot read; ` +
-      'read their state with node.inspect() under 0.5, and send it as commands to a cluster in new directories. ' +
-      `If the directory has no replicated actor yet, delete ${marker}`,
+      `save their state under 0.5, and then delete ${marker}; see "Upgrade from 0.5.0" in docs/reference/runtime-actors.md`,
   )
 }
