@@ -33,11 +33,19 @@ interface InjectorDeps {
   print(line: string): void
 }
 
+/** A fault that has begun and ended, with its times on the run's clock. */
+export interface LastedFault {
+  readonly text: string
+  readonly fromUs: number
+  readonly toUs: number
+}
+
 export class Injector {
   readonly steps: readonly Step[]
   readonly results = new StepResults()
   /** How often each kind of fault was injected. */
   readonly faults = new Map<string, number>()
+  readonly lasted: LastedFault[] = []
   /** The differences from the simulator that only showed during the run. */
   readonly approximated = new Set<string>()
   /** The faults between the clients and the nodes that are in effect. A `RealHost` applies them. */
@@ -274,7 +282,10 @@ export class Injector {
     forUs = step.forUs,
   ): Promise<void> {
     this.#record(step, subject)
-    await this.#deps.clock.wait(forUs)
+    const { clock } = this.#deps
+    const fromUs = clock.nowUs
+    await clock.wait(forUs)
+    this.lasted.push({ text: `${step.fault.kind} of ${subject}`, fromUs, toUs: clock.nowUs })
     this.#deps.print(`${step.fault.kind} ends: ${subject}`)
     await Promise.all(undos.map((undo) => undo()))
   }

@@ -27,7 +27,7 @@ it('applies every kind of fault, and draws the resources', async (t) => {
   assert.equal(code, 0, `${violations}\n${stderr}\n${endOfLog(out)}`)
   assert.equal(
     Object.keys(JSON.parse(stdout).faults).sort().join(' '),
-    'backup crash crash-actors deploy join kill-actors kill-worker lease-expiry partition pause reload remove replace',
+    'backup crash crash-actors deploy full-disk join kill-actors kill-worker lease-expiry partition pause reload remove replace',
   )
   assert.deepEqual(readdirSync(out), ['soak.json', 'soak.svg'])
   const picture = readFileSync(join(out, 'soak.svg'), 'utf8')

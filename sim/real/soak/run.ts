@@ -16,9 +16,11 @@ import { storeSuite } from '../store-suite.ts'
 import { SERVE_TIMEOUT_MS } from '../suite.ts'
 import { Workload } from '../workload.ts'
 import { deployActors, writeProject } from './actors.ts'
+import { bulk } from './bulk.ts'
 import { backUp, crashActors, expireLease, killActors } from './chores.ts'
 import { hotKeys } from './hot-keys.ts'
 import { Journal } from './journals.ts'
+import { stalledServices } from './lasting-faults.ts'
 import { formatLevel } from './level.ts'
 import { DEADLINE_MS, items, jobs, type Load, orders, room } from './loads.ts'
 import { Reloads } from './reloads.ts'
@@ -128,6 +130,7 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
     ...['a', 'b'].map((key) => room(endpoints, key)),
     items(patient),
     hotKeys(endpoints),
+    bulk(endpoints, durationUs),
     ...['a', 'b'].map((name) => orders(patient, name)),
     attackers(ports, issuer),
     honestUser(ports, issuer),
@@ -220,6 +223,7 @@ async function play(playing: Playing, durationUs: number, site: Site, output: Ou
     if (!injector.faults.has(kind)) fail('expect.step', `no ${kind} took effect`)
   for (const [name, calls] of Object.entries(services))
     if (!calls.some(({ ok, write }) => ok && write)) fail('liveness', `${name} accepted no write`)
+  for (const message of stalledServices(injector.lasted, services)) fail('liveness', message)
   const levels = samples.levels(durationUs >= JUDGED_US)
   for (const level of levels.filter(({ verdict }) => verdict === 'grows'))
     fail('expect.level', `${level.resource}, ${level.of}: ${formatLevel(level)}`)

@@ -9,7 +9,15 @@ import {
 import { Randomness } from '../../engine/world/random.ts'
 import { parseSchedule } from '../../parse.ts'
 
-const ROUND_US = 120_000_000
+const ROUND_US = 180_000_000
+/** A partial fault lasts this share of a round, which is half a minute in a long run. */
+const PARTIAL_SHARE = 1 / 6
+
+const PAIRS = [
+  ['n1', 'n2'],
+  ['n2', 'n3'],
+  ['n3', 'n1'],
+] as const
 
 /** The node that is never restarted, because a fresh start would hide a leak. */
 export const LASTING_NODE = 'n1'
@@ -50,7 +58,17 @@ export function soakSchedule(seed: number, durationUs: number): Schedule {
   const random = new Randomness(seed).stream('soak', '')
   const target = (): string => random.pick(['leader', 'random'])
   const lastingUs = (): number => random.between(1_000_000, 5_000_000)
-  const round = (): Fault[] => [
+  const partial = (index: number): Fault => {
+    const [from, to] = random.pick(PAIRS)
+    const faults: Fault[] = [
+      { kind: 'full-disk', node: target(), freeBytes: 0 },
+      { kind: 'partition', from, to, oneWay: false },
+      { kind: 'slow-disk', node: target(), syncUs: [400_000, 400_000] },
+      { kind: 'partition', from, to, oneWay: true },
+    ]
+    return faults[index % faults.length] as Fault
+  }
+  const brief = (): Fault[] => [
     { kind: 'join', node: 'n4', role: 'voter' },
     { kind: 'pause', node: target() },
     { kind: 'crash', node: random.pick(['n2', 'n3']), point: 'now', restartUs: lastingUs() },
@@ -58,11 +76,15 @@ export function soakSchedule(seed: number, durationUs: number): Schedule {
     { kind: 'partition', from: target(), to: 'rest', oneWay: random.below(4) === 0 },
     { kind: 'replace', node: 'n3', dead: true },
   ]
-  const faults = Array.from({ length: Math.ceil(durationUs / ROUND_US) }, round).flat()
-  const timeline = faults.map((fault, i) => {
-    const atUs = Math.round(((i + 0.5) * durationUs) / faults.length)
-    return { atUs, forUs: lastingUs(), fault }
-  })
+  const rounds = Math.ceil(durationUs / ROUND_US)
+  const steps = Array.from({ length: rounds }, (_, index) => [
+    { fault: partial(index), forUs: Math.round((PARTIAL_SHARE * durationUs) / rounds) },
+    ...brief().map((fault) => ({ fault, forUs: lastingUs() })),
+  ]).flat()
+  const timeline = steps.map((step, i) => ({
+    ...step,
+    atUs: Math.round(((i + 0.5) * durationUs) / steps.length),
+  }))
   const base = parseSchedule('soak', BASE)
   const workload = { ...base.workload, durationUs }
   return { ...base, name: `soak, seed ${seed}`, seed, workload, timeline }
