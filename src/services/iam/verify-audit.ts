@@ -9,8 +9,8 @@ import { LatestValues } from '../../actors/chainfire/rows.ts'
 import { currentStateKeys } from '../../actors/chainfire/state-keys.ts'
 import { SYSTEM } from '../../actors/chainfire/system/names.ts'
 import {
+  ALL_LINKS,
   COUNTERSIGNATURE_KEY,
-  linkRange,
   readCountersignature,
 } from '../../actors/iam/audit/rows.ts'
 import { NODE_CHAINS, tryDecodeCheckpoint } from '../../actors/iam/audit/schemas.ts'
@@ -158,8 +158,6 @@ async function verify(disk: Disk, checkpoints: readonly Checkpoint[]): Promise<D
   const owner = { chain, publicKey: new Uint8Array(Buffer.from(publicKey, 'hex')) }
   const own = checkpoints.filter((checkpoint) => checkpoint.chain === chain)
   const check = new NodeChainVerifier(owner, (key) => store.get(key), own)
-  for await (const page of pagesIn(store, linkRange(1, Number.MAX_SAFE_INTEGER - 1))) {
-    check.add(page)
-  }
+  for await (const page of pagesIn(store, ALL_LINKS)) check.add(page)
   return { chain: 'decisions', node, data, damage, ...check.finish() }
 }

@@ -165,6 +165,22 @@ describe('audit chains in the data directories of stopped nodes', () => {
     assert.deepEqual(await findingsIn(first), ['edited 5-5'])
   })
 
+  it('reports a row that was planted under a number which no record can have', async () => {
+    const prefix = linkKey(0).subarray(0, -8)
+    const keys = [
+      linkKey(0),
+      linkKey(Number.MAX_SAFE_INTEGER),
+      Uint8Array.of(...prefix, ...new Uint8Array(8).fill(0xff)),
+      Uint8Array.of(...prefix, 1),
+    ]
+    for (const key of keys) {
+      await change(first, [{ type: 'put', key, value: links[0] as Bytes }])
+      const findings = await findingsIn(first)
+      await change(first, [{ type: 'delete', key }])
+      assert.deepEqual(findings, ['forged 0-0'], String(key))
+    }
+  })
+
   it('reports deleted and swapped records', async () => {
     await change(first, [{ type: 'delete', key: linkKey(8) }])
     assert.deepEqual(await findingsIn(first), ['missing 8-8'])

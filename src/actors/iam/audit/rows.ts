@@ -48,6 +48,16 @@ export const linkRange = (from: number, to: number): KeyRange => ({
   to: linkKey(to + 1),
 })
 
+/** Every key with the prefix of the links, including those that a node never writes. */
+export const ALL_LINKS: KeyRange = { from: LINKS, to: keyOf('m') }
+
+/** Whether a key of `ALL_LINKS` has a number that a record can have. */
+export function isLinkKey(key: Bytes): boolean {
+  if (key.length !== LINKS.length + 8) return false
+  const seq = new DataView(key.buffer, key.byteOffset).getBigUint64(LINKS.length)
+  return seq > 0n && seq < Number.MAX_SAFE_INTEGER
+}
+
 export const linkOp = (seq: number, link: Bytes): StoreOp => put(linkKey(seq), link)
 export const auditStateOp = (state: ChainState): StoreOp =>
   put(AUDIT_STATE_KEY, chainStateCodec.encode(state))

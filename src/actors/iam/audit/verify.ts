@@ -5,6 +5,7 @@
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { sha256, verifySignature } from '../../../base/crypto.ts'
+import { plural } from '../../../base/plural.ts'
 import {
   type ChainHead,
   type Checkpoint,
@@ -32,6 +33,7 @@ import {
 import {
   AUDIT_STATE_KEY,
   checkpointKey,
+  isLinkKey,
   readAuditState,
   readCheckpoint,
   readLinkRow,
@@ -48,6 +50,7 @@ export class NodeChainVerifier {
   readonly #owner: ChainOwner
   readonly #verifier: ChainVerifier
   readonly #findings: Finding[] = []
+  #strayRows = 0
 
   /**
    * `read` reads the node's store. `published` are this chain's checkpoints in the system group.
@@ -86,15 +89,21 @@ export class NodeChainVerifier {
     this.#verifier = new ChainVerifier(first, claims, sha256)
   }
 
-  /** Adds rows of `linkRange`, in ascending order. */
+  /** Adds rows of `ALL_LINKS`, in ascending order. */
   add(rows: readonly Row[]): void {
     for (const row of rows) {
-      const { seq, link } = readLinkRow(row)
-      this.#verifier.add(seq, link)
+      if (isLinkKey(row[0])) {
+        const { seq, link } = readLinkRow(row)
+        this.#verifier.add(seq, link)
+      } else this.#strayRows++
     }
   }
 
   finish(): ChainReport {
+    if (this.#strayRows > 0) {
+      const rows = plural(this.#strayRows, 'row')
+      this.#reportForged(0, `the chain has ${rows} under a number that no record can have`)
+    }
     const report = this.#verifier.finish()
     const findings = [...this.#findings, ...report.findings]
     return { ...report, findings, found: report.found + this.#findings.length }
