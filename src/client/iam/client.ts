@@ -1,5 +1,6 @@
 /** The IAM client: authorization, policy records and the audit log. See proto/iam/v1/iam.proto. */
 
+import { status } from '@grpc/grpc-js'
 import {
   type AuditChain,
   type AuditFilter,
@@ -31,6 +32,7 @@ import {
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
 import { policyRecordOf, wireRecord } from '../../formats/iam/records.ts'
 import type { CredentialOptions, Endpoints } from '../endpoints.ts'
+import { CallFailed } from '../failure.ts'
 
 const PAGE_SIZE = 1_000
 
@@ -181,9 +183,15 @@ export interface AuditQuery {
 
 const ANY: AuditFilter = { fromMs: 0n, toMs: 0n, kind: '', principal: '', action: '', outcome: '' }
 const AUDIT_PAGE_SIZE = 1000
+/** How often a listing may reach the end of a log, only to find that the log has grown. */
+const MAX_AUDIT_ROUNDS = 10
 
 /**
  * Iterates over the matching audit records. Calls `onDamaged` for each record that cannot be read.
+ *
+ * A full log moves the old records that it keeps to its end, so a listing that stopped at the
+ * original end could miss them. This one follows the end, and throws `CallFailed` if it cannot
+ * catch up.
  */
 export async function* auditRecords(
   iam: Iam,
@@ -192,10 +200,20 @@ export async function* auditRecords(
 ): AsyncGenerator<AuditRecord, void, void> {
   const filter = { ...ANY, ...query.filter }
   let from = 0n
+  let end = 0n
+  let rounds = 0
   do {
     const page = await iam.listAudit({ ...query, filter, from, limit: AUDIT_PAGE_SIZE })
     yield* page.records
     for (const number of page.damaged) onDamaged(page.node, number)
     from = page.next
+    if (query.newestFirst || from <= end) continue
+    const { node } = page
+    if (++rounds > MAX_AUDIT_ROUNDS) {
+      const text = `the listing is incomplete, because the audit log of ${node} grows as fast as it is read; read it faster, for example into a file, or try again later`
+      throw new CallFailed('', status.ABORTED, text, 'not-done')
+    }
+    const newest = await iam.listAudit({ node, filter: ANY, newestFirst: true, from: 0n, limit: 1 })
+    end = newest.records[0]?.number ?? from
   } while (from !== 0n)
 }
