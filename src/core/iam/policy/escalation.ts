@@ -7,6 +7,7 @@
 import type { Permission, PrincipalRef, ResourceRef, Scope } from '../../access/types.ts'
 import { evaluateForPrincipal, testsPrincipal } from '../condition.ts'
 import { compileCached, decide } from '../decide.ts'
+import { knownTo } from '../disclosure.ts'
 import { grantsAbove } from '../grants.ts'
 import type { PrincipalGrants } from '../principal-grants.ts'
 import { parseId } from '../resource-id.ts'
@@ -74,9 +75,17 @@ export const endOf = (restriction: Restriction): number =>
 
 /** A part of a restriction that applies to the caller but might not apply to another principal. */
 interface Limit {
+  readonly restriction: Restriction
   readonly restricts: (action: string, resource: string) => boolean
   /** Whether it certainly applies to this account, too. */
   readonly appliesTo?: (account: PrincipalRef) => boolean
+}
+
+/** A permission that the caller does not hold. */
+interface Missing {
+  readonly permission: string
+  /** Set if the caller would hold the permission without this restriction. */
+  readonly restriction?: Restriction
 }
 
 export class EscalationGuard {
@@ -122,11 +131,27 @@ export class EscalationGuard {
     const { org, project } = required.scope
     const place = project !== undefined ? `${org}/${project}` : (org ?? 'the system')
     const now = { ...required, untilMs: 0 }
-    const isHeldNow = this.#missing(now) === undefined || holdsInstead(now)
-    const text = isHeldNow
-      ? `the change grants ${missing} at ${place} for longer than you hold it; set an expiry no later than that of your own binding, or ask a permanent administrator`
-      : `the change grants ${missing} at ${place}, which you do not hold yourself`
+    const missingNow = this.#missing(now)
+    const text =
+      missingNow === undefined || holdsInstead(now)
+        ? `the change grants ${missing.permission} at ${place} for longer than you hold it; set an expiry no later than that of your own binding, or ask a permanent administrator`
+        : `the change grants ${missingNow.permission} at ${place}, which you do not hold yourself${this.#causeOf(missingNow)}`
     throw new ChangeRejected('denied', required.error ?? text)
+  }
+
+  /**
+   * Names the restriction for an error, unless it belongs to a tenant that the caller cannot see.
+   */
+  #causeOf({ restriction }: Missing): string {
+    if (restriction === undefined) return ''
+    const { snapshot, principal, nowMs } = this.#grantor
+    const { id } = restriction
+    const kind = kindOf(restriction)
+    const isVisible =
+      knownTo(snapshot, principal, nowMs)(id) ||
+      mayOnRecord(this.#grantor, `iam:${kind}:get`, { kind, id })
+    const name = kind === 'binding' ? 'deny binding' : kind
+    return isVisible ? `, because the ${name} ${id} restricts it for you` : ''
   }
 
   /**
@@ -168,21 +193,23 @@ export class EscalationGuard {
   #missing(
     { permissions, scope, untilMs, level, grantees, request }: Requirement,
     lowestLevel = (request && level) ?? Number.POSITIVE_INFINITY,
-  ): string | undefined {
+  ): Missing | undefined {
     if (request && !mayOnRecord(this.#grantor, request.action, request.resource))
-      return request.action
+      return { permission: request.action }
     const held = this.#granted(scope, untilMs, level)
+    const isAllowed = (action: string, resource: string): boolean =>
+      covers(held, action, resource) &&
+      (this.#ceiling === undefined || covers(this.#ceiling, action, resource))
     const limits = this.#restrictionsAround(scope, lowestLevel)
       .flatMap((each) => this.#limitsOf(each))
       .filter(({ appliesTo }) => !(appliesTo && grantees?.().every(appliesTo)))
     for (const { actions, resources } of permissions) {
       for (const action of actions) {
         for (const resource of resources) {
-          const isHeld =
-            covers(held, action, resource) &&
-            (this.#ceiling === undefined || covers(this.#ceiling, action, resource)) &&
-            !limits.some(({ restricts }) => restricts(action, resource))
-          if (!isHeld) return resource === '*' ? action : `${action} on ${resource}`
+          const permission = resource === '*' ? action : `${action} on ${resource}`
+          if (!isAllowed(action, resource)) return { permission }
+          const limit = limits.find(({ restricts }) => restricts(action, resource))
+          if (limit !== undefined) return { permission, restriction: limit.restriction }
         }
       }
     }
@@ -226,10 +253,11 @@ export class EscalationGuard {
    * A deny whose condition exempts the caller is no limit. It could otherwise stop the last
    * administrator from deleting it.
    */
-  #denyLimits({ condition, role }: Binding): Limit[] {
+  #denyLimits(deny: Binding): Limit[] {
+    const { condition, role } = deny
     const isExempt =
       condition && evaluateForPrincipal(condition, this.#grantor.principal) === 'false'
-    return isExempt ? [] : [denyLimit(permissionsOf(this.#records, role))]
+    return isExempt ? [] : [denyLimit(deny, permissionsOf(this.#records, role))]
   }
 
   #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
@@ -286,9 +314,9 @@ export const singlePermission = (action: string, resource: string): readonly Per
   { actions: [action], resources: [resource] },
 ]
 
-function denyLimit(denied: readonly Permission[]): Limit {
+function denyLimit(restriction: Binding, denied: readonly Permission[]): Limit {
   const { all } = compileCached(denied)
-  return { restricts: (action, resource) => overlaps(all, action, resource) }
+  return { restriction, restricts: (action, resource) => overlaps(all, action, resource) }
 }
 
 /**
@@ -306,7 +334,8 @@ function isPersonal(guardrail: Guardrail): boolean {
 /** Every change asks about every tenant's guardrails, whose conditions can be large. */
 const personalGuardrails = new WeakMap<Guardrail, boolean>()
 
-function guardrailLimits({ kind, permissions }: Guardrail, principal: PrincipalRef): Limit[] {
+function guardrailLimits(restriction: Guardrail, principal: PrincipalRef): Limit[] {
+  const { kind, permissions } = restriction
   const [passes, stops] = kind === 'deny' ? ['false', 'true'] : ['true', 'false']
   const { all } = compileCached(permissions)
   const common = all.filter(({ condition }) => kind === 'ceiling' && condition === undefined)
@@ -322,7 +351,7 @@ function guardrailLimits({ kind, permissions }: Guardrail, principal: PrincipalR
       overlaps([permission], action, resource) && !covers(common, action, resource)
     const appliesTo = (account: PrincipalRef): boolean =>
       evaluateForPrincipal(condition, account) === stops
-    return [{ restricts, appliesTo }]
+    return [{ restriction, restricts, appliesTo }]
   })
 }
 

@@ -393,6 +393,35 @@ describe('a restriction', () => {
     assert.equal(policyWith(noWrites, frozen).change(olga, harmless), 'denied')
   })
 
+  it('is named in the error for a grant that it prevents', () => {
+    const writer = role('writer', WRITE)
+    const grant = create(roleBinding('app', app, 'writer', SHOP))
+    const personal = guardrail('not-pia', ACME, { ...WRITE, condition: principalIs(pia) })
+    for (const [restriction, name] of [
+      [roleBinding('no-writes', pia, 'writer', ACME, DENY), 'the deny binding acme/no-writes'],
+      [personal, 'the guardrail acme/not-pia'],
+    ] as const) {
+      const policy = policyWith(writer, restriction)
+      assert.equal(policy.change(pia, grant), 'denied')
+      assert.ok(policy.error.includes(`because ${name} restricts`), policy.error)
+    }
+  })
+
+  it("of another tenant is named only to a caller who may read that tenant's records", () => {
+    const errorFor = (resources: readonly string[]): string => {
+      const policy = policyWith(
+        role('writer', WRITE),
+        role('granter', WRITE, { actions: ['iam:binding:create', 'iam:binding:get'], resources }),
+        roleBinding('granter', app, 'granter', {}),
+        roleBinding('secret', app, 'writer', ACME, DENY),
+      )
+      assert.equal(policy.change(app, create(roleBinding('new', pia, 'writer', {}))), 'denied')
+      return policy.error
+    }
+    assert.match(errorFor(['*']), /the deny binding acme\/secret/)
+    assert.match(errorFor(['binding/new']), /at the system, which you do not hold yourself$/)
+  })
+
   it('on one resource must name the project that owns it', () => {
     const resource = { kind: 'key', id: 'shop/cart' }
     const outcomes = [{}, ACME, SHOP].map((scope) =>
