@@ -5,7 +5,7 @@
 
 import type { X509Certificate } from 'node:crypto'
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import { certificatePrincipal } from '../../../core/access/certificate.ts'
+import { certificatePrincipal, spiffeNamesOf } from '../../../core/access/certificate.ts'
 import { parseSubject } from '../../../core/access/subject.ts'
 import type { Permission } from '../../../core/access/types.ts'
 import { type AccessClaims, streamEndMs } from '../../../core/iam/token/claims.ts'
@@ -13,7 +13,6 @@ import type { CredentialRecord } from '../../../core/iam/token/records.ts'
 import { parseScope } from '../../../core/iam/token/scope.ts'
 import { headerOf, looksLikeJwt, MAX_TOKEN_LENGTH } from '../../../formats/iam/jwt.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
-import type { HeaderFields } from '../../../rpc/transport.ts'
 import type { Authenticator, CallCredentials, Caller } from '../../access/gate.ts'
 import { bearerCredentialOf } from '../../access/gate.ts'
 import type { TokenVerifier } from './access-tokens.ts'
@@ -28,6 +27,10 @@ const ETCD_NO_CREDENTIAL = new Status(Code.INVALID_ARGUMENT, 'etcdserver: user n
 const NO_CREDENTIAL = new Status(
   Code.UNAUTHENTICATED,
   'authentication required: send an API key or access token as `authorization: Bearer`; with the plasma command, use --token, PLASMA_TOKEN or `plasma iam login`',
+)
+const SEVERAL_SPIFFE_IDS = new Status(
+  Code.UNAUTHENTICATED,
+  'authentication required: the client certificate has more than one SPIFFE ID, so it names no principal; use a certificate with exactly one, or send an API key or access token',
 )
 
 const STALE_POLICY_STATUS = new Status(
@@ -203,9 +206,9 @@ export class TokenAuthenticator implements Authenticator {
     const { catchUp, policy, trustDomain } = this.#deps
     const { certificate } = call.peer
     const principal = certificate && certificatePrincipal(certificate, trustDomain)
-    if (principal === undefined) return noCredentialStatus(call.fields)
+    if (principal === undefined) return noCredentialStatus(call)
     if (!policy.isActive(principal)) {
-      if (isFinal) return noCredentialStatus(call.fields)
+      if (isFinal) return noCredentialStatus(call)
       // The principal may have just been created on another node.
       return catchUp().then(() =>
         policy.isCutOff ? STALE_POLICY_STATUS : this.#authenticateCertificate(call, true),
@@ -240,8 +243,10 @@ function memoize<K extends object>(
   return caller
 }
 
-const noCredentialStatus = (fields: HeaderFields): Status =>
-  fields[':path']?.startsWith('/etcdserverpb.') ? ETCD_NO_CREDENTIAL : NO_CREDENTIAL
+function noCredentialStatus({ fields, peer: { certificate } }: CallCredentials): Status {
+  if (fields[':path']?.startsWith('/etcdserverpb.')) return ETCD_NO_CREDENTIAL
+  return certificate && spiffeNamesOf(certificate).length > 1 ? SEVERAL_SPIFFE_IDS : NO_CREDENTIAL
+}
 
 /**
  * Parses an OAuth scope into the upper bound on a caller's permissions; undefined if unrestricted.

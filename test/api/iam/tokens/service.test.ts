@@ -337,6 +337,14 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(reasonOf(await first.credentials.remove(CI, id, NOTE)), 'not-found')
   })
 
+  it('cannot be replaced by a certificate with two SPIFFE IDs, and the error says so', async () => {
+    const subjectAltName = 'URI:spiffe://test/user/ada, URI:spiffe://test/user/bob'
+    const peer = { ...NO_PEER, certificate: { subjectAltName } as X509Certificate }
+    const caller = await first.authenticator.authenticate({ fields: {}, peer })
+    assert.ok(caller instanceof Status)
+    assert.match(caller.message, /has more than one SPIFFE ID/)
+  })
+
   it('cannot be replaced by a forwarded certificate header', async () => {
     const subject = 'URI=spiffe://demo/service-account/ci'
     const fields = { 'x-forwarded-client-cert': subject, 'x-ssl-client-s-dn': subject }
