@@ -255,6 +255,12 @@ class OwnedLeases implements LeaseAccess {
 
   /** Reads the lease at the leader and, if it exists, authorizes `verb` against its owner. */
   async #lookUp(verb: LeaseVerb, id: bigint, keys: boolean): Result<LeaseTimeToLive> {
+    // A lease can have very many keys, and another tenant must not be able to make the node read
+    // them. The owner is checked again afterwards, because it can change in between.
+    if (keys) {
+      const allowed = await this.#lookUp(verb, id, false)
+      if (allowed instanceof Status || !allowed.ok || allowed.value.ttl < 0) return allowed
+    }
     const found = await this.#chainfire.timeToLive(id, keys, reserveFor(this.#call))
     if (!found.ok || found.value.ttl < 0) return found
     return this.#require(this.#permissionsFor(verb, id, found.value.owner)) ?? found

@@ -141,6 +141,17 @@ describe('leases with IAM', { timeout: 120_000 }, () => {
     })
   }
 
+  it("a tenant cannot make a node read the keys of another tenant's lease", async (t) => {
+    const id = await shop.grant()
+    const { mock } = t.mock.method(node.chainfire, 'timeToLive')
+    await assert.rejects(bank.read(id, true), DENIED)
+    await assert.rejects(bank.revoke(id), DENIED)
+    assert.deepEqual(
+      mock.calls.map(({ arguments: [, withKeys] }) => withKeys),
+      [false, false],
+    )
+  })
+
   it('a tenant cannot end a foreign lease by unbinding its creator', async () => {
     const creator = clientAs('moved')
     const id = await creator.grant()
