@@ -39,6 +39,7 @@ export interface IamServer {
   readonly gate: IamGate
   readonly membership: Membership
   readonly tokens: TokenComponents
+  readonly bootstrap: Bootstrap
   /** IAM's gRPC services. */
   readonly services: readonly (readonly Method[])[]
   /** A client that calls as this user, or anonymously. */
@@ -166,6 +167,7 @@ async function run(
     membership,
     newRecordStore: () => new RecordStore(external, options),
     tokens,
+    bootstrap,
     services: iamServices({ policy, tokens, audit }),
     clientAs(token) {
       const client = connect({ endpoints: [endpoint], token, timeoutMs: 60_000 })

@@ -8,6 +8,7 @@ import { intervalOf, type RunModel } from './model.ts'
 import { policyAfter } from './policy-changes.ts'
 import type { Moment } from './policy-history.ts'
 import { isInScope, nameOf, type PolicyModel, permits } from './policy-model.ts'
+import { isUsable } from './token-model.ts'
 import { isWellFormed, type Subject, verdictFor, verdictOf } from './verdict.ts'
 
 export const checkQueries = (model: RunModel): Violation[] =>
@@ -112,7 +113,8 @@ function* trustedProblems(
   const isSingle = isWellFormed(request) && request.resource.end === undefined
   if (whoCan && isSingle) {
     const allowed = policy.principals.filter(
-      (principal) => policy.decide({ ...request, principal }) === 'allowed',
+      (principal) =>
+        isUsable(principal, policy) && policy.decide({ ...request, principal }) === 'allowed',
     )
     yield* differences('allowed principals', whoCan.map(nameOf), allowed.map(nameOf))
   }

@@ -11,6 +11,8 @@ import type { Outcome } from '../../core/access/outcome.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { knownTo } from '../../core/iam/disclosure.ts'
 import { explain } from '../../core/iam/explain.ts'
+import { BOOTSTRAP_USER, hasAdministrator } from '../../core/iam/policy/lockout.ts'
+import { isPrincipal } from '../../core/iam/policy/requirements.ts'
 import { Tenancy } from '../../core/iam/policy/tenancy.ts'
 import { whatCan, whoCan } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
@@ -149,8 +151,12 @@ export function authzService(
           context: contextOf(request.context, call),
         }
         const { principals, next = '' } = whoCan(snapshot, parsed, page)
+        // The bootstrap user's binding lasts a day, but an administrator ends its credentials.
+        const usable = principals.filter(
+          (each) => !isPrincipal(BOOTSTRAP_USER)(each) || !hasAdministrator(policy.records),
+        )
         return {
-          principals: principals.map(wirePrincipal),
+          principals: usable.map(wirePrincipal),
           nextPageToken: next,
           revision: BigInt(snapshot.revision),
         }
