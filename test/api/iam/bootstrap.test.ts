@@ -2,10 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
+import { encodeRecord, recordKey } from '../../../src/api/iam/state/policy-rows.ts'
 import { principalsIn } from '../../../src/client/iam/convert.ts'
+import { success } from '../../../src/core/access/outcome.ts'
 import { SYSTEM_CLOCK } from '../../../src/runtime/threads/system.ts'
 import { startAuthenticatingServer } from '../../support/iam-server.ts'
-import { account, authorizeRequestOf, binding, user } from '../../support/policy-requests.ts'
+import { account, authorizeRequestOf, binding, role, user } from '../../support/policy-requests.ts'
 import { unwrap } from '../../support/token-cluster.ts'
 
 const ROOT_BINDING = binding('root', user('root'), 'SystemAdmin')
@@ -36,4 +38,27 @@ it('who-can lists the bootstrap user only until an administrator exists', async 
   assert.deepEqual(principalsIn(await first.iam.whoCan(query)), [user('bootstrap')])
   await first.iam.create(ROOT_BINDING)
   assert.deepEqual(principalsIn(await root.iam.whoCan(query)), [user('root')])
+})
+
+it('a stored deny of iam:role:bind brings back a bootstrap credential, but no old key', async (t) => {
+  let skippedMs = 0
+  const clock = { ...SYSTEM_CLOCK, wallMs: () => SYSTEM_CLOCK.wallMs() + skippedMs }
+  const { node, first, root, createKey, offerCredential } = await startNewCluster(t, clock)
+  const oldKey = await createKey('user/bootstrap')
+  await first.iam.create(ROOT_BINDING)
+  skippedMs = 2 * 24 * 60 * 60 * 1000
+  // Earlier releases accepted these records.
+  const rows = [
+    role('binder', { actions: ['iam:role:bind'], resources: ['*'] }),
+    binding('no-bind', user('root'), 'binder', {}, 'deny'),
+  ].map((each) => ({ key: recordKey(each.of, each.record.id), value: encodeRecord(each) }))
+  unwrap(await node.policy.store.change([], () => success({ rows, value: undefined })))
+  await assert.rejects(root.iam.remove('binding', 'no-bind'), { codeName: 'PERMISSION_DENIED' })
+
+  const second = await offerCredential()
+  for (const old of [first, oldKey])
+    await assert.rejects(old.tokens.whoAmI(), { codeName: 'UNAUTHENTICATED' })
+  await root.kv.put('still', 'an administrator')
+  await second.iam.remove('binding', 'no-bind')
+  await assert.rejects(second.tokens.whoAmI(), { codeName: 'UNAUTHENTICATED' })
 })

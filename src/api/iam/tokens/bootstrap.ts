@@ -8,6 +8,7 @@ import { hash, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Clock, RandomBytes } from '../../../base/ports.ts'
 import { failure, type Outcome, success } from '../../../core/access/outcome.ts'
+import { subjectOf } from '../../../core/access/subject.ts'
 import type { PrincipalRef } from '../../../core/access/types.ts'
 import { SYSTEM_ADMIN } from '../../../core/iam/policy/built-in-roles.ts'
 import { BOOTSTRAP_USER, hasAdministrator } from '../../../core/iam/policy/lockout.ts'
@@ -16,7 +17,14 @@ import type { Caller } from '../../access/gate.ts'
 import type { PolicyCache } from '../state/policy-cache.ts'
 import { encodeRecord, recordKey } from '../state/policy-rows.ts'
 import { BOOTSTRAP_PREFIX } from './opaque-tokens.ts'
-import { BOOTSTRAP_KEY, type BootstrapRecord, bootstrapRecord } from './records.ts'
+import {
+  BOOTSTRAP_KEY,
+  type BootstrapRecord,
+  bootstrapRecord,
+  encodeTokenChange,
+  tokenRecordKey,
+} from './records.ts'
+import { nextRevokeAll } from './revoker.ts'
 
 const LIFETIME_MS = 24 * 60 * 60 * 1000
 
@@ -68,7 +76,10 @@ export class Bootstrap {
     const credential = `${BOOTSTRAP_PREFIX}${Buffer.from(randomBytes(32)).toString('base64url')}`
     const nowMs = clock.wallMs()
     const record = { hash: hashOfBootstrap(credential), expiresMs: nowMs + LIFETIME_MS, holder }
-    const result = await policy.store.change([BOOTSTRAP_KEY], (found) => {
+    const subject = subjectOf(BOOTSTRAP_USER)
+    const userKey = recordKey('user', BOOTSTRAP_USER.id)
+    const keys = [BOOTSTRAP_KEY, userKey, tokenRecordKey('cut', subject)]
+    const result = await policy.store.change(keys, (found) => {
       const row = found.get(BOOTSTRAP_KEY)
       const isValid = row !== undefined && bootstrapRecord.decode(row.value).expiresMs > nowMs
       if (isValid) return failure('exists', 'another node has written the credential')
@@ -80,6 +91,9 @@ export class Bootstrap {
           'Holder of the bootstrap credential',
           record.expiresMs,
         ),
+        // The holder of an earlier credential may have created keys for this user. The new binding
+        // would give them full access again.
+        ...(found.has(userKey) ? [encodeTokenChange(nextRevokeAll(subject, nowMs, found))] : []),
       ]
       const auditInfo = {
         atMs: nowMs,
