@@ -76,14 +76,21 @@ const isVisible = ({ kind, id }: PrincipalRef, from: string): boolean =>
 function hasValidScope(rule: Binding | Guardrail, policy: PolicyModel): boolean {
   const { id, scope } = rule
   const { org, project } = scopeOf(id)
-  // A restriction on one resource must name the project that owns it, if that is within its scope.
-  const owner =
-    scope.resource && ('kind' in rule || rule.effect === 'deny')
-      ? policy.locate(scope.resource)
-      : undefined
-  if (owner?.project && !project && (org ?? owner.org) === owner.org) return false
-  return scope.org === org && scope.project === project && scope.resource?.id !== ''
+  if (scope.org !== org || scope.project !== project || scope.resource?.id === '') return false
+  const resource = restrictedResourceOf(rule)
+  const stored = policy.get('kind' in rule ? 'guardrail' : 'binding', id)
+  const old = stored && restrictedResourceOf(stored)
+  if (resource === undefined || (old?.kind === resource.kind && old.id === resource.id)) return true
+  // A new restriction on one resource must name the project that owns it, if that is within its
+  // scope. A tenant cannot restrict a key or a namespace that it does not own.
+  const owner = policy.locate(resource)
+  if (owner.project && !project && (org ?? owner.org) === owner.org) return false
+  const isOwned = owner.org === org && owner.project === project
+  return !org || isOwned || !['key', 'namespace'].includes(resource.kind)
 }
+
+const restrictedResourceOf = (rule: Binding | Guardrail): Scope['resource'] =>
+  'kind' in rule || rule.effect === 'deny' ? rule.scope.resource : undefined
 
 const areValid = (permissions: readonly Permission[]): boolean =>
   permissions.length > 0 &&

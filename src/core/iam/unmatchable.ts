@@ -11,7 +11,7 @@ import {
   type PrincipalRef,
   type Scope,
 } from '../access/types.ts'
-import type { PolicyRecord } from './policy/records.ts'
+import { type PolicyRecord, RECORD_KINDS } from './policy/records.ts'
 import { formatId, parseId } from './resource-id.ts'
 import { MAX_SUBJECT_LENGTH } from './token/federation.ts'
 
@@ -105,8 +105,22 @@ function inCondition(field: string, condition: Condition | undefined): Unmatchab
   return found(field, `${key} ${is}`, isTyped ? undefined : `${key} is ${fix}`)
 }
 
-const inPatterns = (field: string, patterns: readonly string[]): Unmatchable[] =>
-  patterns.flatMap((pattern, i) => found(`${field}[${i}]`, pattern, checkPattern(pattern)))
+const inPatterns = (
+  field: string,
+  patterns: readonly string[],
+  check = checkPattern,
+): Unmatchable[] =>
+  patterns.flatMap((pattern, i) => found(`${field}[${i}]`, pattern, check(pattern)))
+
+/** The kinds that Plasma itself authorizes without looking at the projects' patterns. */
+const UNOWNABLE_KINDS: ReadonlySet<string> = new Set([...RECORD_KINDS, 'lease', 'queue', 'system'])
+
+function checkProjectPattern(pattern: string): string | undefined {
+  const [kind = ''] = pattern.split('/', 1)
+  return UNOWNABLE_KINDS.has(kind)
+    ? `a project cannot own the kind ${kind} by a pattern; list only keys, namespaces, actors and the kinds of your own services`
+    : checkPattern(pattern)
+}
 
 export const unmatchableInPermissions = (permissions: readonly Permission[]): Unmatchable[] =>
   permissions.flatMap(({ resources, condition }, i) => [
@@ -118,7 +132,9 @@ export const unmatchableInPermissions = (permissions: readonly Permission[]): Un
 export function unmatchableIn({ record }: PolicyRecord): Unmatchable[] {
   const members = 'members' in record ? record.members : []
   return [
-    ...('resources' in record ? inPatterns('resources', record.resources) : []),
+    ...('resources' in record
+      ? inPatterns('resources', record.resources, checkProjectPattern)
+      : []),
     ...('permissions' in record ? unmatchableInPermissions(record.permissions) : []),
     ...('scope' in record ? inScope(record.scope) : []),
     ...('principal' in record ? inPrincipal('principal', record.principal) : []),

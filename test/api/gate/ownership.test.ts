@@ -9,6 +9,8 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { AdminDefinition } from '../../../generated/proto/flaredb/v1/flaredb.ts'
 import { ANONYMOUS } from '../../../src/api/access/rule.ts'
+import { encodeRecord, recordKey } from '../../../src/api/iam/state/policy-rows.ts'
+import { success } from '../../../src/core/access/outcome.ts'
 import type { ServiceDefinition } from '../../../src/rpc/grpc/service.ts'
 import { Code } from '../../../src/rpc/grpc/status.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
@@ -90,11 +92,16 @@ describe('two tenants', { timeout: 120_000 }, () => {
   before(async () => {
     node = await runTwoTenants(
       ...['greedy', 'watcher'].map(account),
-      project('acme/greedy', 'system/*', 'lease/*'),
+      project('acme/greedy'),
       inProject('greedy', 'greedy', 'ProjectAdmin'),
       role('watch', { actions: ['*:*:watch'], resources: ['*'] }),
       binding('watcher', user('watcher'), 'watch'),
     )
+    // A change can no longer add these patterns, but earlier releases have stored them.
+    const value = encodeRecord(project('acme/greedy', 'system/*', 'lease/*'))
+    const rows = [{ key: recordKey('project', 'acme/greedy'), value }]
+    assert.ok((await node.policy.store.change([], () => success({ rows, value: undefined }))).ok)
+    await node.policy.newest()
     grpc = new GrpcCaller(node.endpoint)
   })
   after(async () => {

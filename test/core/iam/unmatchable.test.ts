@@ -50,6 +50,16 @@ describe('a rule that never matches', () => {
     assert.equal(outcomeFor('principal.kind', 'service-account'), 'done')
   })
 
+  it("includes a project's pattern for a kind that no pattern moves into a project", () => {
+    const withPatterns = (...patterns: readonly string[]) => project('acme/shop', ...patterns)
+    for (const pattern of ['user/*', 'role/a', 'lease/*', 'queue/images']) {
+      const outcome = outcomeOf({ type: 'create', record: withPatterns('vm/*', pattern) })
+      assert.match(outcome, /^resources\[1\]: .* never matches: a project cannot own/)
+    }
+    const edit = { type: 'update', record: withPatterns('user/*', 'vm/*'), revision: 0 } as const
+    assert.equal(outcomeOf(edit, storeOf(withPatterns('user/*'))), 'done')
+  })
+
   it('is rejected with its field and a fix', () => {
     const permissions = [{ actions, resources: [OWN_CART] }]
     const condition: Condition = { key: 'resource.label.public', is: 'bool', of: true }

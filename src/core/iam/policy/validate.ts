@@ -149,26 +149,42 @@ function checkScope(rule: Binding | Guardrail, records: RecordSource): void {
     'scope.resource',
     'needs a kind and an id',
   )
-  if ('kind' in rule || rule.effect === 'deny') checkRestrictedResource(scope, resource, records)
+  if (!isRestriction(rule)) return
+  // A stored restriction stays editable, whoever owns its resource by now.
+  const stored = records.get('kind' in rule ? 'guardrail' : 'binding', id)
+  const old = stored && isRestriction(stored) ? stored.scope.resource : undefined
+  if (old?.kind !== resource.kind || old.id !== resource.id)
+    checkRestrictedResource(scope, resource, records)
 }
 
+const isRestriction = (rule: Binding | Guardrail): boolean =>
+  'kind' in rule || rule.effect === 'deny'
+
+/** Only a pattern can put these kinds into a project. For others, the request may name one. */
+const OWNED_ONLY_BY_PATTERN: ReadonlySet<string> = new Set(['key', 'namespace'])
+
 /**
- * A resource's scope lies below that of its project. A restriction that leaves the project out
- * would silently restrict nothing.
+ * A resource's scope lies below that of its project. A restriction that leaves the project out, or
+ * names another one, would silently restrict nothing.
  */
 function checkRestrictedResource(
   scope: Scope,
   { kind, id }: NonNullable<Scope['resource']>,
   records: RecordSource,
 ): void {
-  if (scope.project !== undefined) return
   const { org, project } = tenancyOf(records).withProject({
     kind,
     id: parseId(kind, id),
   })
-  // The error must not tell a tenant anything about another's projects.
-  const isBelow = project !== undefined && (scope.org ?? org) === org
+  // The errors must not tell a tenant anything about another's projects.
+  const isBelow = scope.project === undefined && project !== undefined && (scope.org ?? org) === org
   checkField(!isBelow, 'scope', `must name the project ${org}/${project}, which owns ${kind}/${id}`)
+  if (scope.org === undefined || !OWNED_ONLY_BY_PATTERN.has(kind)) return
+  checkField(
+    scope.org === org && scope.project === project,
+    'scope',
+    `${idPrefixOf(scope).slice(0, -1)} does not own ${kind}/${id}, so this would restrict nothing; name the project that owns it`,
+  )
 }
 
 /**

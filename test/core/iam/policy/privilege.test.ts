@@ -429,6 +429,30 @@ describe('a restriction', () => {
     )
     assert.deepEqual(outcomes, ['invalid', 'invalid', 'done'])
   })
+
+  it('on a key outside its scope is refused, with an error that does not depend on the owner', () => {
+    const resource = { kind: 'key', id: 'other/a' }
+    for (const scope of [ACME, SHOP]) {
+      const errors = [[], [org('zeta'), project('zeta/app', 'key/other/*')]].map((others) => {
+        const policy = policyWith(...others)
+        const misplaced = guardrail('one-key', { ...scope, resource }, WRITE)
+        assert.equal(policy.change(olga, create(misplaced)), 'invalid')
+        return policy.error
+      })
+      assert.equal(errors[0], errors[1])
+    }
+  })
+
+  it('on a key outside its scope can still be edited if it is stored', () => {
+    const scope = { ...SHOP, resource: { kind: 'key', id: 'other/a' } }
+    const policy = policyWith(guardrail('one-key', scope, WRITE))
+    assertAccepted(policy, olga, update(guardrail('one-key', scope, permissionFor('a:b:c'))))
+  })
+
+  it('can name any project for a resource whose requests name their project', () => {
+    const scope = { ...SHOP, resource: { kind: 'vm', id: 'web' } }
+    assertAccepted(policyWith(), olga, create(guardrail('one-vm', scope, WRITE)))
+  })
 })
 
 describe('a credential', () => {
