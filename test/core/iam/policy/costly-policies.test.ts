@@ -189,6 +189,21 @@ it("a series of decisions denies an org's costly requests in the end, but nobody
   assert.equal(budget.decide(snapshot, write).reason, 'allowed')
 })
 
+it("ranges over one tenant's costly rules do not use up the steps of another caller's ranges", () => {
+  const slow = (steps: number) => ({ ...permissionFor('*'), condition: conditionWithSteps(steps) })
+  const { snapshot, tenancy } = policyWith(
+    ...['a', 'b'].map((name) => project(`zeta/${name}`, `key/z/${name}/*`)),
+    roleBinding('viewer', zed, 'ProjectViewer', {}),
+    guardrail('hostile', SHOP, slow(100_000)),
+    guardrail('slow', { org: 'zeta' }, slow(5000)),
+  ).records
+  const budget = new DecisionBudget()
+  const read = (principal: PrincipalRef, id: string, end: string) =>
+    budget.decide(snapshot, { ...readOf(principal), ...tenancy.locate({ kind: 'key', id, end }) })
+  assert.equal(times(200, () => read(root, 's', 't')).at(-1)?.reason, 'too-costly')
+  assert.equal(read(zed, 'z/', 'z0').reason, 'allowed')
+})
+
 it('a series of decisions also counts the rules that it only has to list', () => {
   const onKey = (index: number) => ({ ...SHOP, resource: { kind: 'key', id: `shop/z${index}` } })
   const read = readOf(pia)
