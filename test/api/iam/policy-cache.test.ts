@@ -15,6 +15,7 @@ import { SystemGroupClient } from '../../../src/api/records/system-group.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import { failure, success } from '../../../src/core/access/outcome.ts'
 import type { PrincipalRef, Scope } from '../../../src/core/access/types.ts'
 import { decide } from '../../../src/core/iam/decide.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
@@ -136,6 +137,25 @@ describe('the policy cache', () => {
       assert.equal(await cluster.resolve(polled), true)
       assert.equal(isAllowed(second, id), true)
     }
+  })
+
+  it('checks a change on the head that it has read, even if a refresh has read an older one', async (t) => {
+    const cache = cacheOn(cluster.names[1] as NodeName)
+    const isCurrent = () => cache.records.get('user', 'newest') !== undefined
+    // The change follows a poll at once, so that it is committed before the next one.
+    await cluster.resolve(cache.newest())
+    assert.ok((await change([create(account('newest'))])).ok)
+    const found = await cluster.resolve(cache.store.read([HEAD_KEY]))
+    assert.ok(found.ok && !isCurrent())
+    // This is how a poll ends that has begun just before the change, in the same clock tick.
+    t.mock.method(cache.poller, 'refresh', (done: (ok: boolean) => void) => done(true), {
+      times: 1,
+    })
+    const precondition = cache.whenCurrent(() =>
+      isCurrent() ? success(undefined) : failure('denied', 'checked on an old policy'),
+    )
+    const checked = await cluster.resolve(new Promise((done) => precondition(found.value, done)))
+    assert.deepEqual(checked, success(undefined))
   })
 
   it('keeps deciding by the complete old policy during a full reload', async () => {

@@ -456,6 +456,20 @@ describe('a restriction', () => {
 })
 
 describe('a credential', () => {
+  it('of the recovery user cannot create a lasting one for that user', () => {
+    const principal = user('recovery-1')
+    const policy = policyWith(
+      account(principal.id),
+      roleBinding('rescue', principal, 'SystemAdmin', {}, { ...EXPIRING, breakGlass: true }),
+    )
+    const presented = { untilMs: EXPIRING.expiresAt, isRenewable: false }
+    const mayCreate = (expiresMs: number): boolean => {
+      const key = { principal, scope: '', expiresMs }
+      return checkNewCredential(policy.records, policy.grantor(principal), key, presented).ok
+    }
+    assert.deepEqual([0, 101, 100].map(mayCreate), [false, false, true])
+  })
+
   it('is not created for an account that is disabled or does not exist yet', () => {
     const policy = policyWith(userRecord(app.id, true), roleBinding('app', app, 'OrgAdmin', ACME))
     assert.equal(policy.createKey(pia, app), 'not-found')
