@@ -10,7 +10,7 @@ import {
   type Issuer,
 } from '../../../generated/proto/iam/v1/token.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import { type Outcome, success } from '../../core/access/outcome.ts'
+import type { Outcome } from '../../core/access/outcome.ts'
 import { parseSubject, subjectOf } from '../../core/access/subject.ts'
 import type { PrincipalRef } from '../../core/access/types.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
@@ -22,17 +22,15 @@ import {
   type PresentedCredential,
 } from '../../core/iam/policy/credentials.ts'
 import type { Grantor } from '../../core/iam/policy/escalation.ts'
-import type { RecordSource } from '../../core/iam/policy/record-source.ts'
 import type { CredentialRecord, IssuerRecord } from '../../core/iam/token/records.ts'
 import { parseNewScope } from '../../core/iam/token/scope.ts'
 import { InvalidField, timeOf } from '../../formats/iam/fields.ts'
 import { hasSmallOrder, keyIdOf } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
-import { type Caller, grantorOf } from '../access/gate.ts'
+import type { Caller } from '../access/gate.ts'
 import { onSystem, type RequiredAccess } from '../access/rule.ts'
 import { auditInfoOf } from '../records/audit-info.ts'
-import type { Precondition } from '../records/record-store.ts'
 import type { GateAudit } from './audit-records.ts'
 import { auditRefusal, catchInvalidField, statusOf } from './handler-support.ts'
 import { reauthorize } from './reauthorize.ts'
@@ -122,10 +120,10 @@ export function credentialService(
 ): readonly Method[] {
   const deps = { tokens, policy, audit }
   const { credentials, issuers, revoker } = tokens
-  const mayRevoke = (principal: string, action: string, call: Call): Precondition => {
+  const mayRevoke = (principal: string, action: string, call: Call) => {
     const target = parsePrincipalField(principal)
-    return callerCheck(call, deps, onPrincipal(action)({ principal }), (records, grantor) =>
-      checkRevocation(records, grantor, target, action),
+    return callerCheck(call, deps, onPrincipal(action)({ principal }), (grantor) =>
+      checkRevocation(policy.records, grantor, target, action),
     )
   }
   return service(IamCredentialsDefinition, {
@@ -150,9 +148,8 @@ export function credentialService(
           parsePrincipalField(principal),
           auditInfoOf(action, principal, call),
         ]
-        return toEmptyResponse(
-          await credentials.remove(owner, id, auditInfo, mayRevoke(principal, action, call)),
-        )
+        const precondition = policy.whenCurrent(mayRevoke(principal, action, call))
+        return toEmptyResponse(await credentials.remove(owner, id, auditInfo, precondition))
       }),
 
     revokeAll: ({ principal }, call) =>
@@ -162,23 +159,23 @@ export function credentialService(
           parsePrincipalField(principal),
           auditInfoOf(action, principal, call),
         ]
-        const isAllowed = mayRevoke(principal, action, call)
-        const precondition: Precondition = (found, done) =>
-          isAllowed(found, (met) =>
-            done(met.ok ? checkHasCredentials(policy.records, target) : met),
-          )
+        const check = mayRevoke(principal, action, call)
+        const precondition = policy.whenCurrent(() => {
+          const allowed = check()
+          return allowed.ok ? checkHasCredentials(policy.records, target) : allowed
+        })
         return toEmptyResponse(await revoker.revokeAll(target, auditInfo, precondition))
       }),
 
     putIssuer: (request, call) =>
       catchInvalidField(async () => {
         const required = onSystem('iam:issuer:update')(request)
-        const precondition = callerCheck(call, deps, required, (records, grantor) =>
-          checkIssuer(records, grantor, request.id),
+        const check = callerCheck(call, deps, required, (grantor) =>
+          checkIssuer(policy.records, grantor, request.id),
         )
         const auditInfo = auditInfoOf('iam:issuer:update', `issuer/${request.id}`, call)
         return toEmptyResponse(
-          await issuers.put(request.id, parseIssuer(request), auditInfo, precondition),
+          await issuers.put(request.id, parseIssuer(request), auditInfo, policy.whenCurrent(check)),
         )
       }),
 
@@ -189,7 +186,7 @@ export function credentialService(
 
     async deleteIssuer({ id }, call) {
       const required = onSystem('iam:issuer:delete')({ id })
-      const precondition = callerCheck(call, deps, required, () => success(undefined))
+      const precondition = policy.whenCurrent(callerCheck(call, deps, required))
       const auditInfo = auditInfoOf('iam:issuer:delete', `issuer/${id}`, call)
       return toEmptyResponse(await issuers.remove(id, auditInfo, precondition))
     },
@@ -210,15 +207,15 @@ async function create(
   const publicKey = await parsePublicKey(request.publicKey)
   const requested = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
   const access = onPrincipal('iam:credential:create')({ principal: subject })
-  const precondition = callerCheck(call, deps, access, (records, grantor) =>
-    checkNewCredential(records, grantor, requested, presentedBy(grantor, credentials)),
+  const check = callerCheck(call, deps, access, (grantor) =>
+    checkNewCredential(deps.policy.records, grantor, requested, presentedBy(grantor, credentials)),
   )
   const auditInfo = auditInfoOf('iam:credential:create', subject, call)
   const times = { createdMs: auditInfo.atMs, expiresMs: requested.expiresMs }
   return credentials.create(
     { principal, scope, label, publicKey, ...times },
     auditInfo,
-    precondition,
+    deps.policy.whenCurrent(check),
   )
 }
 
@@ -234,23 +231,18 @@ function presentedBy(caller: Caller, credentials: Credentials): PresentedCredent
 }
 
 /**
- * Returns a precondition that checks the caller against the state that its change is committed on,
- * and audits a denial under `required`. With `access: open` there is no caller to check.
+ * Returns a check of the caller, which audits a denial under `required`. Pass it to `whenCurrent`,
+ * so that it sees the state that the change is committed on.
  */
 function callerCheck(
   call: Call,
-  { tokens, policy, audit }: Deps,
+  deps: Deps,
   required: readonly RequiredAccess[],
-  check: (records: RecordSource, grantor: Grantor & Caller) => Outcome<undefined>,
-): Precondition {
-  return policy.whenCurrent(() => {
-    const caller = grantorOf(call)
-    if (caller === undefined) return success(undefined)
-    const { records } = policy
-    const grantor = { ...caller, snapshot: records.snapshot, nowMs: call.clock.wallMs() }
-    const authorized = reauthorize(call, required, { policy, tokens })
-    const checked = authorized.ok ? check(records, grantor) : authorized
-    if (!checked.ok) auditRefusal(audit, call, required[0], checked.problem)
+  check?: (grantor: Grantor & Caller) => Outcome<undefined>,
+): () => Outcome<undefined> {
+  return () => {
+    const checked = reauthorize(call, required, deps, check)
+    if (!checked.ok) auditRefusal(deps.audit, call, required[0], checked.problem)
     return checked
-  })
+  }
 }

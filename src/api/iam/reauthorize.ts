@@ -9,9 +9,9 @@
 import { failure, type Outcome, success } from '../../core/access/outcome.ts'
 import { subjectOf } from '../../core/access/subject.ts'
 import { decide } from '../../core/iam/decide.ts'
-import { requestOf } from '../../core/iam/policy/escalation.ts'
+import { type Grantor, requestOf } from '../../core/iam/policy/escalation.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
-import { callerOf } from '../access/gate.ts'
+import { type Caller, callerOf } from '../access/gate.ts'
 import type { RequiredAccess } from '../access/rule.ts'
 import { truncate } from './audit-records.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
@@ -26,13 +26,15 @@ export interface ReauthorizeDeps {
 }
 
 /**
- * Fails if the caller's credential has ended, or lacks one of the `required` permissions. The
- * policy must have just been refreshed.
+ * Fails if the caller's credential has ended, or lacks one of the `required` permissions, and
+ * otherwise returns the result of `check`. The policy must have just been refreshed. With
+ * `access: open` there is no caller, and nothing is checked.
  */
 export function reauthorize(
   call: Call,
   required: readonly RequiredAccess[],
   { policy: { snapshot }, tokens }: ReauthorizeDeps,
+  check: (grantor: Grantor & Caller) => Outcome<undefined> = () => success(undefined),
 ): Outcome<undefined> {
   const caller = callerOf(call)
   if (caller === undefined) return success(undefined)
@@ -42,7 +44,7 @@ export function reauthorize(
   const lost = required.find(
     ({ action, resource }) => !decide(snapshot, requestOf(grantor, action, resource)).allowed,
   )
-  if (lost === undefined) return success(undefined)
+  if (lost === undefined) return check(grantor)
   const target = truncate(`${lost.resource.kind}/${lost.resource.id}`)
   return failure('denied', `${subjectOf(caller.principal)} may not ${lost.action} on ${target}`)
 }
