@@ -12,11 +12,13 @@ import { CallFailed } from '../../src/client/failure.ts'
 import type { Condition, Permission, PrincipalRef, Scope } from '../../src/core/access/types.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import { hashScope } from '../../src/core/iam/scope-hash.ts'
+import { EPOCH_MS } from '../engine/world/clock.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { SimulatedHost } from '../serving/host.ts'
 import { nameOf } from './checkers/policy-model.ts'
 import { simulatedTokenExchange } from './token-exchange.ts'
 import { Connection, outcomeOf } from './workload/connection.ts'
+import { idToken, issuerAt } from './workload/issuer.ts'
 import { bytesOf } from './workload/targets.ts'
 
 const CLIENT = 'abuser'
@@ -60,20 +62,22 @@ interface Scene {
 }
 
 /**
- * Runs one abuse through `endpoint`, and resolves to its problems. It does nothing if the workload
- * has taken the rights of `rootKey` away.
+ * Runs one abuse through `endpoint`, and resolves to its problems. Before that, it plays a scene
+ * that also needs `otherEndpoint`. It does nothing if the workload has taken the rights of
+ * `rootKey` away.
  */
 export async function runAbuse(
   host: SimulatedHost,
   endpoint: string,
+  otherEndpoint: string,
   rootKey: string,
 ): Promise<string[]> {
   const problems: string[] = []
   const connections: Connection[] = []
   let lastError = 'no error'
-  const connect = (token: string): Connection => {
+  const connect = (token: string, to = endpoint): Connection => {
     const options = { host, client: CLIENT, address: '127.0.0.1', onAttempt: () => {} }
-    const connection = new Connection({ endpoints: [endpoint], token, timeoutMs: 9000 }, options)
+    const connection = new Connection({ endpoints: [to], token, timeoutMs: 9000 }, options)
     connections.push(connection)
     return connection
   }
@@ -100,7 +104,10 @@ export async function runAbuse(
     const report = (problem: string): void => void problems.push(problem)
     const delegate = (subjectToken: string) =>
       simulatedTokenExchange(host)({ client: CLIENT, secret: keys.tenant, subjectToken })
-    await random.pick(ABUSES)({ random, superior, tenant, codeOf, expect, report, delegate })
+    const scene = { random, superior, tenant, codeOf, expect, report, delegate }
+    const nowMs = EPOCH_MS + host.nowUs / 1000
+    await logInAfterRevocation(scene, connect(keys.superior, otherEndpoint), nowMs)
+    await random.pick(ABUSES)(scene)
   }
   for (const { endpoints } of connections) endpoints.close()
   return problems
@@ -150,6 +157,32 @@ async function setUp(root: Connection, codeOf: Scene['codeOf']) {
   for (const step of [removeGuardrails, createRecords, createKeys])
     if ((await codeOf(step)) !== 'OK') return undefined
   return keys
+}
+
+/**
+ * A federated user logs in just after all its credentials were revoked through `elsewhere`, before
+ * the node of the login has heard of that. The new session must be valid. The random workload
+ * rarely brings these two calls so close together.
+ */
+async function logInAfterRevocation(
+  { superior, codeOf, expect }: Scene,
+  elsewhere: Connection,
+  nowMs: number,
+): Promise<void> {
+  const issuer = { ...issuerAt('https://partner.example.com'), id: 'partner' }
+  const proof = { $case: 'outsideToken', value: idToken(issuer, 'ada', nowMs) } as const
+  await expect('OK', 'the registration of an issuer', () => superior.tokens.putIssuer(issuer))
+  // A poll can happen to fall between the two calls, but hardly in every round.
+  for (let round = 0; round < 3; round++) {
+    let token = ''
+    await codeOf(() => elsewhere.tokens.revokeAll('federated/partner#ada'))
+    await expect('OK', 'a login after a revocation', async () => {
+      token = (await superior.tokens.issue({ proof, scope: '' })).accessToken
+    })
+    await expect('OK', 'a call with the token of that login', () =>
+      superior.tokens.whoAmI({ token }),
+    )
+  }
 }
 
 /**

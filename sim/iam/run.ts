@@ -131,10 +131,16 @@ export class IamSuite implements Suite {
     yield this.#after('the nodes have not settled', settle)
     this.#violations = this.#checkWorkload()
     const node = random.pick(world.members)
+    const other = world.members.find((each) => each !== node) ?? node
     const cutChain = copyChainEnd(node)
     let problems: string[] = []
     yield this.#after('an abuse has not ended', async () => {
-      problems = await runAbuse(this.#host, endpointOf(node.name), this.#workload.rootKey)
+      problems = await runAbuse(
+        this.#host,
+        endpointOf(node.name),
+        endpointOf(other.name),
+        this.#workload.rootKey,
+      )
       await settle()
     })
     yield this.#until(() => [...this.#unflushedBuffers(), ...unpublishedChains(world)])
