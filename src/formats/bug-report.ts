@@ -7,6 +7,9 @@
  * someone lists it here.
  */
 
+/** The longest CPU profile that a report may ask for. */
+export const MAX_PROFILE_SECONDS = 30
+
 /** One node's part of a report. The node sends it as JSON, compressed with gzip. */
 export interface NodeDiagnostics {
   readonly versions: object

@@ -8,6 +8,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { VERSION_0_6 } from '../../base/versions.ts'
 import { nodesOf } from '../../core/membership/roster.ts'
+import { MAX_PROFILE_SECONDS } from '../../formats/bug-report.ts'
 import { sleep } from '../../rpc/clock.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
@@ -15,7 +16,6 @@ import { askAsync } from '../../runtime/index.ts'
 import type { MembershipDeps } from './deps.ts'
 import { statusOf } from './roster-client.ts'
 
-const MAX_PROFILE_SECONDS = 30
 const POLL_MS = 250
 const ASK_TIMEOUT_MS = 10_000
 /** How long a node may take, besides the time of its profiles. */

@@ -10,7 +10,11 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { Endpoints } from '../../client/endpoints.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { Diagnostics } from '../../client/membership/diagnostics.ts'
-import { type NodeDiagnostics, redactLogLine } from '../../formats/bug-report.ts'
+import {
+  MAX_PROFILE_SECONDS,
+  type NodeDiagnostics,
+  redactLogLine,
+} from '../../formats/bug-report.ts'
 import { fileError } from '../../node/backup/file.ts'
 import { NodeError } from '../../node/error.ts'
 import { versionOfPackage } from '../../package/own-files.ts'
@@ -28,7 +32,6 @@ interface Flags extends ClusterFlags {
 /** The texts of the report's files, by their paths within it. */
 type Files = Map<string, string>
 
-const MAX_PROFILE_SECONDS = 30
 /** How long a call may take, besides the time of the profiles. */
 const TIMEOUT_MS = 60_000
 const CONCURRENT_NODES = 16
