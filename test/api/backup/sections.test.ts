@@ -85,6 +85,23 @@ test('only a backup holds the safe point for more than an hour', () => {
   assert.ok(heldBy('watch/1') > ts)
 })
 
+test('a backup has a namespace that is created between its timestamp and its list', async () => {
+  const world = new FlareWorld({ nodes: 1 })
+  await world.put('a', 'v')
+  const toCreate = ['first', 'second']
+  const flare = world.interceptedFlare(N1, ({ kind }, send) => {
+    const name = kind === 'list-namespaces' ? toCreate.shift() : undefined
+    if (name === undefined) send()
+    else void world.flare().createNamespace(name, 'strong').then(send)
+  })
+  const records = await world.cluster.resolve(collect(flareRecords(flare, world.known)), MINUTE)
+  assert.deepEqual(
+    records.flatMap((record) => (record.type === 'namespace' ? record.name : [])),
+    ['default', 'first', 'second'],
+  )
+  assert.ok(records.every(({ type }) => type !== 'defect'))
+})
+
 /** Returns the error of a backup, if `disturb` runs after it has listed the namespace `n`. */
 async function errorAfter(mode: NamespaceMode, disturb: (world: FlareWorld) => Promise<unknown>) {
   const world = new FlareWorld({ nodes: 1 })

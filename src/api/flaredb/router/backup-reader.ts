@@ -68,6 +68,8 @@ interface Position {
 }
 
 const RENEWALS_PER_HOLD = 10
+/** Keeps a client that creates one namespace after another from delaying a backup for ever. */
+const MAX_BEGIN_ATTEMPTS = 10
 const MIN_TIMEOUT_MS = 500
 const REPLICA_TIMEOUT_MS = 5000
 
@@ -133,8 +135,11 @@ export class BackupReader {
    * The list follows the timestamp, so that it has every namespace that the snapshot has rows of.
    * While the coprocessor can use leased timestamps, a later write could be below it, so it begins
    * again.
+   *
+   * A namespace refuses timestamps from before its creation, and only an earlier list proves that
+   * the timestamp is later. So it also begins again if a namespace was not among `listedBefore`.
    */
-  #begin(next: () => void): void {
+  #begin(next: () => void, listedBefore: ReadonlySet<NamespaceId> = new Set(), attempt = 1): void {
     const { timestamps, driver, external } = this.#clients
     this.#hasBegun = true
     const fail = (): void => {
@@ -149,8 +154,14 @@ export class BackupReader {
           const usesLeases = namespaces.some(
             ({ namespace }) => namespace.id === RESERVED_NAMESPACE.id,
           )
+          const listed = new Set(namespaces.map(({ namespace }) => namespace.id))
+          const beginAgain = () => this.#begin(next, listed, attempt + 1)
           if (usesLeases && leaseMs > 0) {
-            if (!external.after(leaseMs, () => this.#begin(next))) fail()
+            if (!external.after(leaseMs, beginAgain)) fail()
+            return
+          }
+          if (attempt < MAX_BEGIN_ATTEMPTS && [...listed].some((id) => !listedBefore.has(id))) {
+            beginAgain()
             return
           }
           this.#remaining = namespaces.toReversed()
