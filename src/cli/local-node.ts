@@ -4,6 +4,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
+import { deepCopy } from '../base/deep-copy.ts'
 import { localAddress } from '../node/config/addresses.ts'
 import { NodeError } from '../node/error.ts'
 import { loadLogin } from './auth/login-file.ts'
@@ -93,8 +94,9 @@ async function pointAtLocalNodes(
  * out, and a notice is printed if the cluster requires a client certificate.
  */
 export async function shareableTlsFiles(
-  flags: ConnectionFlags,
+  given: ConnectionFlags,
 ): Promise<[flag: string, path: string][]> {
+  const flags = deepCopy(given)
   const { findNodeConfigs } = await import('./node-configs.ts')
   const { clientAuthOf } = await import('../node/config/tls-files.ts')
   const settings = findNodeConfigs('.', await programFormat()).flatMap(

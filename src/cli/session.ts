@@ -3,6 +3,7 @@
  */
 
 import type { Command } from 'commander'
+import { deepCopy } from '../base/deep-copy.ts'
 import { stringifyJson } from '../base/json.ts'
 import { type ConnectOptions, connect, type PlasmaClient } from '../client/connect.ts'
 import { CallFailed } from '../client/failure.ts'
@@ -45,7 +46,8 @@ export const clusterCommand = (parent: Command, usage: string, description: stri
   withClusterFlags(parent.command(usage).description(description))
 
 /** The endpoints and credentials that the flags of `withClusterFlags` or the saved login select. */
-export async function connectOptionsOf(flags: ConnectionFlags): Promise<ConnectOptions> {
+export async function connectOptionsOf(given: ConnectionFlags): Promise<ConnectOptions> {
+  const flags = deepCopy(given)
   const user = await userOf(flags)
   const token = user === undefined ? await renewedTokenOf(flags) : undefined
   return { endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token, user }

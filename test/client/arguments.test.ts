@@ -4,11 +4,12 @@
  */
 
 import assert from 'node:assert/strict'
-import { hash } from 'node:crypto'
+import { hash, X509Certificate } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import fc from 'fast-check'
 import { KVDefinition } from '../../generated/proto/etcdserverpb/kv.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
+import * as cli from '../../src/cli/index.ts'
 import { SYSTEM_CLOCK } from '../../src/client/clock.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { Endpoints } from '../../src/client/endpoints.ts'
@@ -206,9 +207,12 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
   })
 
   it('returns copies of what a transaction has written', async () => {
-    const txn = await begin()
+    const transaction = new Transaction(await db.timestamp(), () => ns)
+    const txn = transaction.namespace()
     txn.put('p', 'v')
     scramble([
+      transaction.mutations(),
+      txn.mutations(),
       await txn.get('p'),
       await txn.getMany(['p']),
       await collect(txn.scan({ prefix: 'p' })),
@@ -319,5 +323,37 @@ describe("a snapshot of IAM's policy", () => {
         assert.deepEqual(explain(snapshot, request), expected)
       }),
     )
+  })
+})
+
+describe('the helpers for commands', () => {
+  it('certifies the names that were given', async () => {
+    const created = await reusing((groups) => cli.Authority.create('ca', 1, groups), ['root'])
+    const authority = await reusing(cli.Authority.load, { ...created.issued })
+    assert.deepEqual(authority.issued, created.issued)
+    const request = { name: 'ada', organizations: ['admins'], hosts: [], days: 1 }
+    const { cert } = await reusing((each) => authority.issue(each), request)
+    const { subject, issuer } = new X509Certificate(cert)
+    assert.deepEqual([subject, issuer], ['O=admins\nCN=ada', 'O=root\nCN=ca'])
+  })
+
+  it('reads the flags that were given', async () => {
+    const flags = { endpoints: 'n1:2379', token: 'key' }
+    assert.partialDeepStrictEqual(await reusing(cli.connectOptionsOf, { ...flags }), {
+      endpoints: ['n1:2379'],
+      token: 'key',
+    })
+    assert.deepEqual(await reusing(cli.shareableTlsFiles, { ...flags, cacert: '/ca.crt' }), [
+      ['cacert', '/ca.crt'],
+    ])
+  })
+
+  it('returns no part of its arguments', () => {
+    const section = { endpoints: ['n1:2379'] }
+    const options = reusing(cli.connectOptionsOfSection, section, 'app.yaml')
+    assert.deepEqual(options.endpoints, ['n1:2379'])
+    const permissions = [{ actions: ['vm:start'], resources: ['*'] }]
+    const records = reusing((each) => cli.serviceAccountRecords('app', each), permissions)
+    assert.doesNotMatch(JSON.stringify(records), /~/)
   })
 })

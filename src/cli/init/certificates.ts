@@ -20,6 +20,7 @@ import {
   NameConstraints,
   RelativeDistinguishedNames,
 } from 'pkijs'
+import { deepCopy } from '../../base/deep-copy.ts'
 import { isWildcard, parseIp } from '../../base/ip.ts'
 import { machineAddresses, withoutZone } from '../../node/config/addresses.ts'
 
@@ -84,8 +85,8 @@ export class Authority {
     days: number,
     organizations: readonly string[] = [],
   ): Promise<Authority> {
+    const request = { name, organizations: [...organizations], hosts: [], days }
     const keys = await newKeys()
-    const request = { name, organizations, hosts: [], days }
     const certificate = await unsignedCertificate(request, keys.publicKey)
     certificate.issuer = certificate.subject
     certificate.extensions = [
@@ -98,7 +99,8 @@ export class Authority {
   }
 
   /** Loads an existing CA from its certificate and key. Throws unless the key is a P-256 key. */
-  static async load(issued: CertificateWithKey): Promise<Authority> {
+  static async load(given: CertificateWithKey): Promise<Authority> {
+    const issued = deepCopy(given)
     const der = createPrivateKey(issued.key).export({ format: 'der', type: 'pkcs8' })
     const key = await webcrypto.subtle.importKey('pkcs8', der, ECDSA, false, ['sign'])
     const certificate = Certificate.fromBER(Uint8Array.from(new X509Certificate(issued.cert).raw))
@@ -158,7 +160,8 @@ export class Authority {
     return pem('CERTIFICATE', certificate.toSchema().toBER())
   }
 
-  async #sign(request: CertificateRequest, extensions: Extension[]): Promise<CertificateWithKey> {
+  async #sign(given: CertificateRequest, extensions: Extension[]): Promise<CertificateWithKey> {
+    const request = deepCopy(given)
     const keys = await newKeys()
     const certificate = await unsignedCertificate(request, keys.publicKey)
     certificate.issuer = this.#certificate.subject

@@ -68,7 +68,7 @@ export function connectOptionsOfSection(section: ClusterSection, file: string): 
     )
   }
   const tls = credentialsOf({ cacert, cert, key }, 'cluster.')
-  return { endpoints: section.endpoints, tls, token }
+  return { endpoints: [...section.endpoints], tls, token }
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
+import { deepCopy } from '../../base/deep-copy.ts'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { Change } from '../../client/iam/client.ts'
@@ -38,9 +39,10 @@ export interface ServiceSetup {
  */
 export async function setUpService(
   client: PlasmaClient,
-  flags: ConnectionFlags,
+  given: ConnectionFlags,
   { account, permissions, file, settings }: ServiceSetup,
 ): Promise<readonly string[]> {
+  const flags = deepCopy(given)
   if (account === '' || account.includes('/')) {
     throw new CommandError(`"${account}" is not the ID of a system account, such as vmc-agent`)
   }
@@ -117,7 +119,7 @@ export function serviceAccountRecords(
   const principal = { kind: 'service-account', id } as const
   return [
     { of: 'service-account', record: { id, title, disabled: false, deleted: false } },
-    { of: 'role', record: { id, title, permissions } },
+    { of: 'role', record: { id, title, permissions: deepCopy(permissions) } },
     { of: 'binding', record: { id, principal, role: id, scope: {}, effect: 'allow' } },
   ]
 }

@@ -54,9 +54,14 @@ export class Transaction {
     return scoped
   }
 
-  /** The buffered writes, in order of each key's first write. */
+  /** Returns a copy of the buffered writes, in order of each key's first write. */
   mutations(): Mutation[] {
-    return [...this.#namespaces.values()].flatMap((scoped) => scoped.mutations())
+    return deepCopy(this.bufferedWrites())
+  }
+
+  /** Like `mutations`, but without the cost of a copy. @internal */
+  bufferedWrites(): Mutation[] {
+    return [...this.#namespaces.values()].flatMap((scoped) => scoped.bufferedWrites())
   }
 
   /** See `TxnNamespace.checkWithdrawnInserts`. @internal */
@@ -154,7 +159,13 @@ export class TxnNamespace {
     if (!this.#writes.has(nameOf(bytes))) this.#write(bytes, Action.LOCK, EMPTY)
   }
 
+  /** Returns a copy of the buffered writes, in order of each key's first write. */
   mutations(): Mutation[] {
+    return deepCopy(this.bufferedWrites())
+  }
+
+  /** Like `mutations`, but without the cost of a copy. @internal */
+  bufferedWrites(): Mutation[] {
     return [...this.#writes.values()]
   }
 
@@ -266,7 +277,7 @@ export async function transact<T>(
       const value = await run(transaction)
       await transaction.checkWithdrawnInserts()
       holdMs = Math.ceil(2 * (clock.nowMs() - startedMs)) + HOLD_MARGIN_MS
-      const mutations = transaction.mutations()
+      const mutations = transaction.bufferedWrites()
       if (mutations.length === 0) return { value, version: start }
       const request = { start, mutations, firstStart: attempt > 1 ? firstStart : undefined }
       response = await calls.write(SERVICE, METHODS.commit, request, options).catch(abortIfTooOld)
@@ -282,7 +293,7 @@ export async function transact<T>(
       const pauseMs = backoffMs(BACKOFF_MS, MAX_BACKOFF_MS, attempt) * clock.random()
       await sleep(clock, pauseMs)
     }
-    reserved = transaction.mutations().map(({ namespace, key }) => ({ namespace, key }))
+    reserved = transaction.bufferedWrites().map(({ namespace, key }) => ({ namespace, key }))
     const retry = { firstStart, keys: [...reserved], holdMs }
     start = (await calls.read(SERVICE, METHODS.retry, retry, options)).start
   }
@@ -302,7 +313,7 @@ function abortIfTooOld(error: unknown): CommitResponse {
 function withoutWritten(keys: readonly TxnKey[], transaction: Transaction): readonly TxnKey[] {
   if (keys.length === 0) return keys
   const idOf = ({ namespace, key }: TxnKey): string => `${namespace} ${nameOf(key)}`
-  const written = new Set(transaction.mutations().map(idOf))
+  const written = new Set(transaction.bufferedWrites().map(idOf))
   return keys.filter((key) => !written.has(idOf(key)))
 }
 
