@@ -110,7 +110,7 @@ async function issueForNode(name: string, hosts: readonly string[], flags: Flags
     resolve(out) === resolve(dir)
       ? []
       : [rootCopy(dir, out), ...pairFiles(out, NODE_AUTHORITY, issuer)]
-  write(out, name, issued, shared)
+  write(issued, pairFiles(out, name, issued), shared)
 }
 
 async function issueForClient(principal: string, flags: Flags): Promise<void> {
@@ -131,7 +131,10 @@ async function issueForClient(principal: string, flags: Flags): Promise<void> {
     uri: `spiffe://${domain}/${principal}`,
     days: lifetimeUnder(root, dir, flags.days),
   })
-  write(out, name, issued, [rootCopy(dir, out)])
+  // The CA's directory may be a node's, whose user must not get the client's key.
+  const staysWithCreator = resolve(out) === resolve(dir)
+  const own = pairFiles(out, name, issued).map((file) => ({ ...file, staysWithCreator }))
+  write(issued, own, [rootCopy(dir, out)])
 }
 
 /**
@@ -204,14 +207,12 @@ function rootCopy(dir: string, out: string): NewFile {
 
 /** The `shared` files are those that the holder needs too, and may have already. */
 function write(
-  out: string,
-  name: string,
   issued: CertificateWithKey,
+  own: readonly NewFile[],
   shared: readonly NewFile[],
 ): void {
   const missing = shared.filter(({ path }) => !existsSync(path))
-  for (const path of writeNewFiles([...pairFiles(out, name, issued), ...missing]))
-    console.log(`wrote ${path}`)
+  for (const path of writeNewFiles([...own, ...missing])) console.log(`wrote ${path}`)
   const [id] = certificatesIn(issued.cert).map(certificateId)
   console.log(`the certificate has the ID ${id}, with which you can revoke it`)
 }

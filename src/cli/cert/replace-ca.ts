@@ -21,6 +21,7 @@ import {
 } from '../../rpc/certificate-chain.ts'
 import {
   CERTIFICATE_DAYS,
+  caKeyFile,
   NODE_AUTHORITY,
   newAuthorities,
   pairFiles,
@@ -85,7 +86,7 @@ async function create(directory: string, flags: Flags & { readonly name?: string
     { path: bundleOf(each), text: bundle, secret: false },
     ...pairFiles(each, NODE_AUTHORITY, nodeCa),
   ])
-  const key = { path: join(directory, 'ca.key'), text: root.issued.key, secret: true }
+  const key = caKeyFile(join(directory, 'ca.key'), root)
   for (const path of writeNewFiles([key, ...files])) console.log(`wrote ${path}`)
   const ids = (all: readonly X509Certificate[]) => all.map(certificateId).join(', ')
   console.log(

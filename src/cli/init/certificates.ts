@@ -282,6 +282,11 @@ export interface NewFile {
   readonly text: string
   /** Whether only the owner may read the file. */
   readonly secret: boolean
+  /**
+   * Keeps the file from going to the owner of its folder. It marks the keys that a node must not be
+   * able to read, because the code of its actors could then act as an administrator.
+   */
+  readonly staysWithCreator?: boolean
 }
 
 /** Long, because replacing the CA affects every client. */
@@ -317,6 +322,13 @@ export const pairFiles = (
   { path: join(directory, `${name}.key`), text: key, secret: true },
 ]
 
+export const caKeyFile = (path: string, { issued }: Authority): NewFile => ({
+  path,
+  text: issued.key,
+  secret: true,
+  staysWithCreator: true,
+})
+
 /**
  * Generates a cluster's CA and its node CA. The `mark` of a successor makes their names differ from
  * the old ones, because some TLS libraries find a certificate's CA by its name alone.
@@ -345,7 +357,7 @@ export async function newCertificates(
     files.push({ path: join(each, 'ca.crt'), text: authority.issued.cert, secret: false })
     files.push(...pairFiles(each, NODE_AUTHORITY, issuer))
   }
-  if (caKey !== undefined) files.push({ path: caKey, text: authority.issued.key, secret: true })
+  if (caKey !== undefined) files.push(caKeyFile(caKey, authority))
   for (const { name, hosts, directory: own } of nodes)
     files.push(
       ...pairFiles(own, name, await authority.issue({ name, hosts: hostsOf(name, hosts), days })),

@@ -7,6 +7,7 @@ import {
   fchmodSync,
   fchownSync,
   fsyncSync,
+  lchownSync,
   openSync,
   renameSync,
   rmSync,
@@ -16,24 +17,41 @@ import {
 import { dirname } from 'node:path'
 import { NodeError } from '../../node/error.ts'
 import { makeDirectory } from '../../node/os/directories.ts'
+import { foreignOwnerOf, type Owner } from '../../node/os/owners.ts'
 import type { NewFile } from './certificates.ts'
 
-/** Returns the paths written. Fails without writing anything if one of them exists. */
+/**
+ * Returns the paths written. Fails without writing anything if one of them exists. What root writes
+ * into another user's folder goes to that user, or a node could not read its new key.
+ */
 export function writeNewFiles(files: readonly NewFile[]): string[] {
   const existing = files.find(({ path }) => existsSync(path))
   if (existing !== undefined) {
     throw new NodeError(`${existing.path} already exists; remove it or choose another directory`)
   }
-  for (const { path, text, secret } of files) {
+  for (const { path, text, secret, staysWithCreator } of files) {
+    let descriptor: number | undefined
     try {
-      makeDirectory(dirname(path))
-      writeFileSync(path, text, { mode: secret ? 0o600 : 0o644, flag: 'wx' })
+      const owner = staysWithCreator ? undefined : foreignOwnerOf(dirname(path))
+      makeDirectoryFor(owner, dirname(path))
+      descriptor = openSync(path, 'wx', secret ? 0o600 : 0o644)
+      if (owner !== undefined) fchownSync(descriptor, owner.uid, owner.gid)
+      writeFileSync(descriptor, text)
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException
       throw new NodeError(`cannot write ${path} (${code}); choose another directory`)
+    } finally {
+      if (descriptor !== undefined) closeSync(descriptor)
     }
   }
   return files.map(({ path }) => path)
+}
+
+function makeDirectoryFor(owner: Owner | undefined, path: string): void {
+  if (existsSync(path)) return
+  makeDirectoryFor(owner, dirname(path))
+  makeDirectory(path)
+  if (owner !== undefined) lchownSync(path, owner.uid, owner.gid)
 }
 
 /**

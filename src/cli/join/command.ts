@@ -25,6 +25,7 @@ import {
   type Ticket,
   UselessTicket,
 } from '../../node/join/redeem.ts'
+import { checkNoForeignOwner } from '../../node/os/owners.ts'
 import { claimPort, resolveListenHost } from '../../node/os/ports.ts'
 import { parseDurationMs } from '../flags.ts'
 import { findNodeConfigs } from '../node-configs.ts'
@@ -58,6 +59,8 @@ export async function runJoin(
   directory: string,
   flags: JoinFlags,
 ): Promise<number> {
+  // A node that this command runs itself has the same user, and can open the files.
+  if (!flags.start) checkNoForeignOwner(directory)
   const ticket = readTicket(text)
   createPrivateFiles()
   const pending = new PendingJoin(join(directory, 'data'), idOfTicket(ticket))

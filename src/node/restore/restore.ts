@@ -30,6 +30,7 @@ import { NodeError } from '../error.ts'
 import { checkReason, type ForceOptions } from '../new-cluster/force.ts'
 import type { OfflineService, Restorer, RestoreTarget } from '../offline/service.ts'
 import { withStore } from '../offline/stopped-node.ts'
+import { checkNoForeignOwner } from '../os/owners.ts'
 import { replicatedGroups } from '../spec.ts'
 import { RestoredContents } from './contents.ts'
 
@@ -69,6 +70,7 @@ export async function restoreBackup(
   const config = firstNodeOf(configs)
   const { data: path, cluster } = config
   checkRestorable(path)
+  if (!options.isDryRun) checkNoForeignOwner(path)
   for (const other of configs) if (other !== config) checkJoinable(other.data)
   const node = nodeName(config.node)
   const clusterId = randomBytes(8).toString('hex')
