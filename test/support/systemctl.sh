@@ -40,6 +40,7 @@ stop() {
 
 case $* in
   daemon-reload | "enable $unit") ;;
+  "is-active --quiet $unit") [ -e /root/"$unit.pid" ] && kill -0 "$(</root/"$unit.pid")" ;;
   "start $unit") start ;;
   "stop $unit") stop ;;
   "restart $unit")
