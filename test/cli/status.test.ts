@@ -9,6 +9,7 @@ import { connect } from '../../src/client/index.ts'
 import { order } from '../durable/support/inspected-actors.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
 it('shows nodes and groups as tables and JSON, and reports a node that is down', async (t) => {
@@ -33,6 +34,32 @@ it('shows nodes and groups as tables and JSON, and reports a node that is down',
   const degraded = await status()
   assert.equal(degraded.code, 1)
   assert.match(degraded.stdout, /n1 .*down/)
+})
+
+it('says that a node with IAM is running, but has no majority', async (t) => {
+  const iam = await startIamCluster({ nodes: 2, sets: ['shards=0', 'iam.maxStaleness=5'] })
+  const { cluster } = iam
+  t.after(() => cluster.stop())
+  const token = await createFirstAdministrator(iam)
+  let output = ''
+  const shows = (pattern: RegExp, PLASMA_TOKEN = token) =>
+    until(
+      30_000,
+      () => output,
+      async () => {
+        const args = [PLASMA, 'status', cluster.directory]
+        const options = { env: { PLASMA_TOKEN }, timeoutMs: 30_000 }
+        output = (await runProgram(process.execPath, args, options)).stdout
+        return pattern.test(output)
+      },
+    )
+  await cluster.kill(1)
+  await shows(/n1 +running.*n2 +down.*n1: it is running, but has no contact with a majority/s)
+  // For a while after its start, a node lets the request wait instead.
+  await cluster.kill(0)
+  cluster.launch(0)
+  await shows(/n1 +running.*n1: it is running, .* waiting for a majority/s)
+  await shows(/n1 +(follower|(pre-?)?candidate)/, '')
 })
 
 it('lets ok-to-stop keep asking until its timeout, if it is told to wait', async () => {

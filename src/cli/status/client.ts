@@ -30,6 +30,11 @@ export interface StatusResult<Report = StatusReport> {
 }
 
 const AUTH_REQUIRED = 'authentication required; use --token or set PLASMA_TOKEN'
+/** What helps if IAM cannot check a credential. The token from a node's config needs no check. */
+const USE_OWN_CONFIG =
+  'to see its status anyway, run plasma status in the directory of its config, without --token and PLASMA_TOKEN'
+const NO_MAJORITY = `it is running, but has no contact with a majority of the voters, so it cannot check your credential; ${USE_OWN_CONFIG}`
+const NO_STATUS = `it is running, but has not sent its status in time. If it has just started, it may be waiting for a majority of the voters, without which it cannot check your credential; ${USE_OWN_CONFIG}`
 const NO_HTTP_PORT =
   'it has no HTTP port, so it cannot be asked; add http.port to its config, and restart it'
 
@@ -53,11 +58,27 @@ export async function fetchStatus<Report = StatusReport>(
     const { status, body } = await getPage(`${url}${path}`, credentials(), token, timeoutMs)
     if (status === 200) return { report: JSON.parse(body) as Report }
     if (body.includes('requires TLS')) return { report: undefined, failure: NEEDS_TLS }
+    if (body.includes('policy is stale')) return { report: undefined, failure: NO_MAJORITY }
     return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
   } catch (error) {
     // Other errors need no text, because the node is shown as down.
     return { report: undefined, failure: describePageError(error as Error, url) }
   }
+}
+
+/**
+ * Like `fetchStatus`, but also tells a node that is down from one that runs and withholds its
+ * status. The page `/version` shows that, because it needs neither a credential nor a majority.
+ */
+export async function fetchStatusOrLiveness(
+  target: StatusTarget,
+): Promise<StatusResult & { readonly isRunning?: true }> {
+  const [status, version] = await Promise.all([
+    fetchStatus(target),
+    fetchStatus<object>(target, '/version'),
+  ])
+  if (status.report !== undefined || version.report === undefined) return status
+  return { report: undefined, failure: status.failure ?? NO_STATUS, isRunning: true }
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import { lockHolder } from '../../node/disk/data-directory.ts'
-import { fetchStatus } from './client.ts'
+import { fetchStatusOrLiveness } from './client.ts'
 import { findingLines, findingsOf, linksTable, nodesTable, shardsTable } from './tables.ts'
 import { fetchTolerance, type TargetFlags, targetsAt } from './targets.ts'
 
@@ -22,7 +22,7 @@ export async function runStatus(location: string, options: StatusOptions): Promi
   const targets = await targetsAt(location, options)
   const statuses = await Promise.all(
     targets.map(async (target) => {
-      const result = await fetchStatus(target)
+      const result = await fetchStatusOrLiveness(target)
       const { url, data } = target
       const portless = url === undefined && data !== undefined && { pid: lockHolder(data)?.pid }
       const name = target.name ?? result.report?.node ?? location

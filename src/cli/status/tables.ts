@@ -10,6 +10,8 @@ import type { StatusResult } from './client.ts'
 
 export interface NodeStatus extends StatusResult {
   readonly name: string
+  /** Set if the node has answered, but not with its report. */
+  readonly isRunning?: true
   /** Set if the node has no HTTP port. `pid` is its process, if that runs on this machine. */
   readonly portless?: { readonly pid: number | undefined }
 }
@@ -55,7 +57,8 @@ const NODE_COLUMNS: readonly Column[] = [
 export function nodesTable(statuses: readonly NodeStatus[]): string {
   const hasUsersPort = statuses.some(({ report }) => report?.users !== undefined)
   const columns = hasUsersPort ? [...NODE_COLUMNS, 'users'] : NODE_COLUMNS
-  const rows = statuses.map(({ name, report, portless }) => {
+  const rows = statuses.map(({ name, report, isRunning, portless }) => {
+    if (isRunning) return [name, colors.yellow('running')]
     if (portless !== undefined) {
       const isLinked = statuses.some((other) =>
         other.report?.links.some((link) => link.name === name && link.connected),
