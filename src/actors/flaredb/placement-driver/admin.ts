@@ -46,18 +46,6 @@ type Action<A extends RegionAction['action']> = Extract<RegionAction, { readonly
 type MoveAction = Action<'move' | 'add' | 'remove'>
 type OperatorCaller = DriverCaller<'add-operator'>
 
-/** A region passes on some of Raft's refusals as single words, which tell an operator nothing. */
-const REFUSALS: Readonly<Record<string, string>> = {
-  'not-leader': 'its leader has just changed; try again',
-  'not-ready': 'its leader is not ready yet; try again',
-  'not-here': 'it has just moved; try again',
-  unreachable: 'its leader cannot reach that store',
-  unfit: 'that store is less fit to lead than the current leader; plasma status says why',
-  behind: 'its replica on that store is still catching up',
-  'not-a-voter': 'its replica on that store is a learner',
-  'region epoch mismatch: stale': 'it has just been split, merged or moved; try again',
-}
-
 type ReplicaCounts = Pick<StoreLoad, 'peers' | 'leaders' | 'bytes'>
 const NO_REPLICAS: ReplicaCounts = { peers: 0, leaders: 0, bytes: 0 }
 
@@ -167,12 +155,7 @@ export class Admin {
       this.#state.sendStep(leader, descriptor, order, (error) => {
         this.#awaitingRegion.delete(caller)
         if (error === undefined) caller.reply()
-        else
-          reject(
-            caller,
-            'busy',
-            `region ${descriptor.id} cannot do that now: ${REFUSALS[error] ?? error}`,
-          )
+        else reject(caller, 'busy', `region ${descriptor.id} cannot do that now: ${error}`)
       })
     }
     if (action.action === 'split') {

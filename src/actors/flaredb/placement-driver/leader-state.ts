@@ -35,6 +35,7 @@ import { type RegionStatus, regionActor } from '../region/protocol.ts'
 import { oracleActor } from '../timestamp-oracle/protocol.ts'
 import { StateWriter } from './persistence.ts'
 import type { DriverError, DriverRequests } from './protocol.ts'
+import { explainRefusal, NO_REPLY } from './refusals.ts'
 
 const ASK_TIMEOUT_MS = 2000
 
@@ -184,8 +185,8 @@ export class LeaderState {
     const to = regionActor.ref(leader, String(id))
     this.ask(to, { kind: 'order', driverEpoch: this.term, epoch, order }, (result) => {
       if (result.ok) onResult(undefined)
-      else if (result.reason === 'rejected') onResult(result.error)
-      else onResult(`the region's leader did not reply: ${result.reason}`)
+      else if (result.reason === 'rejected') onResult(explainRefusal(result.error))
+      else onResult(NO_REPLY[result.reason])
     })
   }
 

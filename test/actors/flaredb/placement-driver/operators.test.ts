@@ -5,6 +5,8 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/names.ts'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
+import { ModeChange } from '../../../../src/actors/flaredb/region/mode-change.ts'
+import { Splits } from '../../../../src/actors/flaredb/region/splits.ts'
 import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
 import { type NodeName, nodeName } from '../../../../src/base/ids.ts'
 import type { RegionAction, RegionView } from '../../../../src/core/flaredb/placement/types.ts'
@@ -127,6 +129,37 @@ test('an administrator can split a region, transfer its leader and have it expla
   const moved = await driver.ask(operator(id, { action: 'move', from: to, to: nodeName('n9') }))
   assert.match(errorOf(moved).text, /n9 cannot accept a replica; no other store can either/)
   await putKeys(cluster, 20, 'again')
+})
+
+test('a step that a region refuses or does not answer is explained in a sentence', async (t) => {
+  const { cluster, driver } = setUp()
+  const { id } = await cluster.bootstrapByDriver()
+  await putKeys(cluster, 20, 'value')
+  const refusalOfSplit = async () =>
+    errorOf(await driver.ask(operator(id, { action: 'split', keys: [bytes('key15')] }))).text
+
+  const split = t.mock.method(Splits.prototype, 'executeStep', () => 'transferring')
+  assert.match(await refusalOfSplit(), /now: its leader is handing over to another replica/)
+
+  t.mock.method(ModeChange.prototype, 'executeStep', () => 'not-leader')
+  const [{ namespace } = assert.fail()] = (
+    await driver.call({ kind: 'list-namespaces', name: undefined })
+  ).namespaces
+  const { name } = namespace
+  await driver.call({ kind: 'set-namespace-mode', name, mode: 'eventual' })
+  await driver.until('the change of mode says why it waits', async () => {
+    const { namespaces } = await driver.call({ kind: 'list-namespaces', name })
+    return /cannot seal yet: its leader has just changed/.test(namespaces[0]?.operation ?? '')
+  })
+
+  split.mock.restore()
+  const { leader = assert.fail() } = await driver.region(id)
+  const driverNode = await cluster.leader(20_000, SYSTEM)
+  const to = cluster.names.find((node) => node !== driverNode) as NodeName
+  if (leader !== to) await driver.call(operator(id, { action: 'transfer', to }))
+  await driver.until('the target leads', async () => (await driver.region(id)).leader === to)
+  cluster.crash(to)
+  assert.match(await refusalOfSplit(), /now: its leader('s node is unreachable| has not replied)/)
 })
 
 test("a manual split succeeds once a new driver has learned the region's leader", async () => {
