@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import type { Cluster } from './cluster.ts'
+import type { NodeProcess } from './node-process.ts'
 import { generatedValueBytes } from './rows/data.ts'
 import type { Costs } from './rows/row.ts'
 
@@ -20,34 +21,47 @@ const TURNS = /^plasma_shard_turns_total\S* (\S+)/gm
 /** Counters that only rise, by name. A process that has just started has none yet. */
 type Counters = Map<string, number>
 
+interface MeteredCluster extends Pick<Cluster, 'isPlasma' | 'metrics'> {
+  readonly nodes: readonly unknown[]
+  readonly processes: readonly Pick<NodeProcess, 'pid' | 'threadMicros' | 'writtenBytes'>[]
+}
+
 /**
  * Adds up the work of all rounds of a row, because compactions and collections miss a single round.
  */
 export class CostMeter {
-  readonly #cluster: Cluster
+  readonly #cluster: MeteredCluster
   readonly #totals: Counters = new Map()
   #before: Counters = new Map()
+  #pidsBefore: readonly number[] = []
+  #hasLostProcess = false
   #operations = 0
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: MeteredCluster) {
     this.#cluster = cluster
   }
 
   /** The scrape comes first here and last in `endRound`, so that its own work is not counted. */
   async startRound(): Promise<void> {
+    this.#pidsBefore = this.#pids
     this.#before = new Map([...(await this.#scrape()), ...this.#readProc()])
   }
 
   async endRound(operations: number): Promise<void> {
     this.#operations += operations
+    this.#hasLostProcess ||= this.#pidsBefore.some((pid) => !this.#pids.includes(pid))
     for (const [name, count] of [...this.#readProc(), ...(await this.#scrape())]) {
       this.#totals.set(name, this.#total(name) + count - (this.#before.get(name) ?? 0))
     }
   }
 
-  /** Is undefined if a counter has fallen, because a node has ended and taken its counts along. */
+  /**
+   * Is undefined if a process has ended during a round, and taken its counts along. For a child of
+   * a server, only a counter that has fallen shows that.
+   */
   get costs(): Costs | undefined {
-    if ([...this.#totals.values()].some((total) => total < 0)) return undefined
+    if (this.#hasLostProcess || [...this.#totals.values()].some((total) => total < 0))
+      return undefined
     const operations = this.#operations
     const storedBytes = this.#total('values') * this.#cluster.nodes.length
     const threads = [...this.#totals].filter(([name]) => name.startsWith('thread '))
@@ -69,6 +83,10 @@ export class CostMeter {
         }),
       }),
     }
+  }
+
+  get #pids(): number[] {
+    return this.#cluster.processes.flatMap(({ pid }) => pid ?? [])
   }
 
   #total(name: string): number {

@@ -9,7 +9,7 @@ const TICKS_PER_SECOND = 100
 /** Writing this to `clear_refs` sets the peak resident memory to the current one. See proc(5). */
 const RESET_PEAK = '5'
 
-/** A process that is not running uses no CPU and no memory. */
+/** A process that is not running uses no memory, and no further CPU time. */
 export class NodeProcess {
   readonly name: string
   /** The client address, as `host:port`. */
@@ -22,8 +22,10 @@ export class NodeProcess {
   readonly #crash = Promise.withResolvers<Error>()
   #child: LocalProcess | undefined
   #mayExit = false
-  /** The CPU time of the processes that `kill` has ended. */
-  #killedCpuSeconds = 0
+  /** The CPU time of this node's processes before the current one. */
+  #earlierCpuSeconds = 0
+  /** The highest result of `cpuSeconds`, which stands in for a process that has ended. */
+  #lastCpuSeconds = 0
 
   constructor(cluster: LocalCluster, node: LocalNode, command: readonly string[]) {
     this.name = node.name
@@ -43,7 +45,13 @@ export class NodeProcess {
     return this.#child?.isRunning === true
   }
 
+  /** Is undefined while the node is not running. */
+  get pid(): number | undefined {
+    return this.#child?.isRunning ? this.#child.pid : undefined
+  }
+
   start(): void {
+    this.#earlierCpuSeconds = this.#lastCpuSeconds
     const [program, ...args] = this.#command
     const child = new LocalProcess(program as string, args)
     this.#child = child
@@ -62,7 +70,7 @@ export class NodeProcess {
 
   async kill(): Promise<void> {
     const child = this.#child
-    this.#killedCpuSeconds = this.cpuSeconds()
+    this.#lastCpuSeconds = this.cpuSeconds()
     this.#child = undefined
     await child?.stop('SIGKILL')
   }
@@ -75,7 +83,9 @@ export class NodeProcess {
         .split(' ')
         .slice(11, 15),
     )
-    return this.#killedCpuSeconds + sum(times) / TICKS_PER_SECOND
+    const seconds = this.#earlierCpuSeconds + sum(times) / TICKS_PER_SECOND
+    this.#lastCpuSeconds = Math.max(this.#lastCpuSeconds, seconds)
+    return this.#lastCpuSeconds
   }
 
   /** The CPU time of each thread, by its ID. */
