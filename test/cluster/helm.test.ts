@@ -75,6 +75,38 @@ test('the monitoring has the scraper and the alerts', {
   ])
 })
 
+test("the guide's Job restores from a bucket, with the key of a Secret", {
+  skip: unlessInstalled(findOnPath('helm')),
+}, async () => {
+  const section = 'containers.md#backups-in-a-bucket-and-encrypted-backups'
+  const [create = '', install = ''] = codeBlocks(section, 'sh').join().split('\n')
+  const command = install
+    .replace('install', 'template')
+    .replace('bucket.yaml', '-')
+    .replace('URL', 's3://backups/prod/1.backup')
+  const { stdout, stderr } = await runProgram(
+    'sh',
+    ['-c', `${command} -s templates/restore.yaml`],
+    {
+      cwd: join(CONTRIB, '..'),
+      input: codeBlocks(section, 'yaml').join(),
+    },
+  )
+  const job = parseAllDocuments(stdout).at(-1)?.toJS() ?? assert.fail(stderr)
+  const { containers, volumes } = job.spec.template.spec
+  const [{ args, envFrom, volumeMounts }] = containers
+  const isTickets = ({ name }: { name: string }) => name === 'tickets'
+  assert.deepEqual(
+    [args[1], args.at(-1), envFrom],
+    [
+      's3://backups/prod/1.backup',
+      `${volumeMounts.find(isTickets).mountPath}/backup.key`,
+      [{ secretRef: { name: 's3' } }],
+    ],
+  )
+  assert.ok(create.includes(` ${volumes.find(isTickets).secret.secretName} `))
+})
+
 describe('the Helm chart', { skip }, () => {
   let kubernetes: Kubernetes
   let lab: Lab

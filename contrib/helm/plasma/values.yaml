@@ -62,7 +62,8 @@ backups:
   # The name of a PersistentVolumeClaim that all pods can write at once, on other disks than their data.
   # The nodes then save backups there, as often as config.backup says.
   claim: ""
-  # The name of a file on that claim. A Job then restores it to the first pod's volume, and no node runs until this is empty again.
+  # The name of a file on that claim, or the s3:// URL of a backup. A Job then restores it to the first pod's volume,
+  # and no node runs until this is empty again.
   restore: ""
   # Further flags of plasma restore.
   restoreFlags: [--pause-effects]

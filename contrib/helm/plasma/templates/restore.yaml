@@ -1,7 +1,8 @@
 {{- with .Values.backups.restore }}
 {{- $name := $.Release.Name }}
-{{- if not $.Values.backups.claim }}
-{{- fail "backups.restore names a file on backups.claim, so set that too" }}
+{{- $isInBucket := hasPrefix "s3://" . }}
+{{- if not (or $isInBucket $.Values.backups.claim) }}
+{{- fail "backups.restore names a file on backups.claim, so set that too, or give an s3:// URL" }}
 {{- end }}
 {{- if and $.Release.IsUpgrade (not (lookup "batch/v1" "Job" $.Release.Namespace (printf "%s-restore" $name))) }}
 {{- fail "a restore creates a new cluster; use helm install, with another name or after deleting the old volumes" }}
@@ -32,7 +33,7 @@ spec:
       containers:
         - {{- include "plasma.container" $ | nindent 10 }}
             - { name: POD_NAME, value: {{ $name }}-0 }
-          args: {{ concat (list "restore" (printf "/backups/%s" .) "--config" "node.yaml" "--reason" "helm install") $.Values.backups.restoreFlags | toJson }}
+          args: {{ concat (list "restore" ($isInBucket | ternary . (printf "/backups/%s" .)) "--config" "node.yaml" "--reason" "helm install") $.Values.backups.restoreFlags | toJson }}
       volumes: {{- include "plasma.volumes" $ | nindent 8 }}
         - name: data
           persistentVolumeClaim: { claimName: data-{{ $name }}-0 }
