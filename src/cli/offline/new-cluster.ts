@@ -29,7 +29,7 @@ export function withNewClusterFlags(
   for (const option of services.flatMap(({ newClusterFlags = [] }) => newClusterFlags))
     command.option(...option)
   return command
-    .option('--dry-run', 'show what the new cluster would begin with, but change nothing')
+    .option('--dry-run', 'show what the new cluster would begin with, but change no data')
     .option('--reason <text>', 'recorded in the audit log')
     .option(
       '--bump-revision <count>',

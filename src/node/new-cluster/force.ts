@@ -52,8 +52,8 @@ export interface Assessment extends Pick<StorePlan, 'groups' | 'services'> {
 }
 
 /**
- * Changes nothing unless `confirm` resolves to true. Returns the new cluster's ID in that case.
- * Throws `NodeError`.
+ * Changes no row or log entry unless `confirm` resolves to true, and returns the new cluster's ID
+ * in that case. Opening the store rearranges its files either way. Throws `NodeError`.
  */
 export async function forceNewCluster(
   config: NodeConfig,
