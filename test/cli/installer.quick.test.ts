@@ -3,6 +3,8 @@
  * stands for the machine. `test/cluster/guides.test.ts` runs it with real nodes.
  */
 
+// @covers contrib/systemd
+
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,7 +14,10 @@ import { runProgram } from '../support/child.ts'
 
 const SYSTEMD = join(import.meta.dirname, '../../contrib/systemd')
 
-/** The node `old` is enabled, and the node `broken` exits two seconds after the script began to wait. */
+/**
+ * The node `old` is enabled, and the node `broken` exits two seconds after the script began to
+ * wait.
+ */
 const PROGRAMS = {
   plasma: 'echo 0.6.0',
   id: 'echo 0',

@@ -107,6 +107,18 @@ test("the guide's Job restores from a bucket, with the key of a Secret", {
   assert.ok(create.includes(` ${volumes.find(isTickets).secret.secretName} `))
 })
 
+test('the cluster shrinks only with shrinkFrom, and grows only without it', {
+  skip: unlessInstalled(findOnPath('helm')),
+}, async () => {
+  const errorOf = async (values: string) =>
+    (await runProgram('helm', `template plasma ${CHART},${values}`.split(' '))).stderr
+  assert.match(await errorOf('initialReplicas=5,replicas=3'), /set shrinkFrom to 5/)
+  assert.match(await errorOf('initialReplicas=5,replicas=3,shrinkFrom=7'), /set shrinkFrom to 5/)
+  assert.equal(await errorOf('initialReplicas=5,replicas=3,shrinkFrom=5'), '')
+  assert.match(await errorOf('initialReplicas=3,replicas=5,shrinkFrom=5'), /set shrinkFrom to 0/)
+  assert.equal(await errorOf('initialReplicas=3,replicas=5,shrinkFrom=0'), '')
+})
+
 describe('the Helm chart', { skip }, () => {
   let kubernetes: Kubernetes
   let lab: Lab

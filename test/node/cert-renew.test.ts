@@ -1,6 +1,6 @@
 /**
  * `plasma cert renew` signs only what the signing CA has issued, whatever else the certificate's
- * folder contains.
+ * folder contains. The other commands likewise check the `ca.crt` that they find.
  */
 
 import assert from 'node:assert/strict'
@@ -8,6 +8,7 @@ import { X509Certificate } from 'node:crypto'
 import {
   appendFileSync,
   copyFileSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -21,6 +22,13 @@ import { Command } from 'commander'
 import { defineCommand } from '../../src/cli/cert/command.ts'
 import { Authority, newCertificates } from '../../src/cli/init/certificates.ts'
 import { writeNewFiles } from '../../src/cli/init/write-files.ts'
+import { certificateId } from '../../src/rpc/certificate-chain.ts'
+
+async function runCert(...args: readonly string[]): Promise<void> {
+  const cert = new Command()
+  defineCommand(cert)
+  await cert.parseAsync(args, { from: 'user' })
+}
 
 /**
  * Creates a cluster's certificates in `certs`, and a copy of those that a holder may have in
@@ -38,12 +46,10 @@ async function setUp(t: TestContext) {
     copyFileSync(join(certs, name), join(returned, name))
   const log = t.mock.method(console, 'log', () => {})
   const renew = async (name: string): Promise<string> => {
-    const cert = new Command()
-    defineCommand(cert)
-    await cert.parseAsync(['renew', join(returned, name), '--ca-key', caKey], { from: 'user' })
+    await runCert('renew', join(returned, name), '--ca-key', caKey)
     return log.mock.calls.at(-1)?.arguments[0]
   }
-  return { returned, renew }
+  return { certs, returned, renew }
 }
 
 test('renew names the principal or the hosts of each certificate', async (t) => {
@@ -80,4 +86,28 @@ test('a certificate does not outlast its CA, and an expired CA issues none', asy
   t.mock.timers.setTime(caEndMs + 86_400_000)
   for (const name of ['client.crt', 'n1.crt'])
     await assert.rejects(renew(name), /cannot issue a valid certificate.*replace that CA/)
+})
+
+test("a client's certificate is not written beside a ca.crt that lacks a new CA", async (t) => {
+  const { certs, returned } = await setUp(t)
+  const issue = (name: string) =>
+    runCert('client', `user/${name}`, '--dir', certs, '--out', returned)
+  await issue('ada')
+  appendFileSync(join(certs, 'ca.crt'), (await Authority.create('new CA', 10)).issued.cert)
+  await assert.rejects(issue('bob'), /returned.ca\.crt lacks a CA of/)
+  assert.ok(!existsSync(join(returned, 'bob.key')))
+})
+
+test('distrust can be repeated, but refuses an unknown ID while there are two CAs', async (t) => {
+  const { certs } = await setUp(t)
+  const notice = t.mock.method(console, 'error', () => {})
+  const bundle = join(certs, 'ca.crt')
+  const before = readFileSync(bundle, 'utf8')
+  const { cert } = (await Authority.create('old CA', 10)).issued
+  appendFileSync(bundle, cert)
+  const distrust = (id: string) => runCert('ca', 'distrust', id, '--dir', certs)
+  await assert.rejects(distrust('0123456789abcdef'), /has no CA with the ID/)
+  for (let i = 0; i < 2; i++) await distrust(certificateId(new X509Certificate(cert)))
+  assert.equal(readFileSync(bundle, 'utf8'), before)
+  assert.match(notice.mock.calls.at(-1)?.arguments[0], /has no CA with the ID/)
 })

@@ -5,6 +5,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
+import { Command } from 'commander'
+import { services } from '../../services.ts'
+import { defineCommand } from '../../src/cli/config.ts'
 import { loadNodeConfigs } from '../../src/cli/node-configs.ts'
 import { format } from '../support/services.ts'
 
@@ -51,4 +54,25 @@ it('reports a node config with a mistake', (t) => {
     const texts = [NODE, NODE.replace(right, wrong)]
     assert.throws(() => load(t, texts), { name: 'ConfigError', message: /1\.yaml/ })
   }
+})
+
+it("config check misses the other nodes' folders, but not their files on one machine", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'plasma-configs-'))
+  const { exitCode } = process
+  t.after(() => {
+    process.exitCode = exitCode
+    rmSync(directory, { recursive: true })
+  })
+  mkdirSync(join(directory, 'n1'))
+  const text = NODE.replace('[n1]', '[n1, n2, n3]').replace('[]', '["127.0.0.1:24792"]')
+  writeFileSync(join(directory, 'n1/n1.yaml'), text)
+  const log = t.mock.method(console, 'log', () => {})
+  async function check(target: string): Promise<string> {
+    const config = new Command()
+    await defineCommand(config, services)
+    await config.parseAsync(['check', target, '--json'], { from: 'user' })
+    return log.mock.calls.at(-1)?.arguments[0]
+  }
+  assert.match(await check(directory), /names n2, n3, for which there is no config here/)
+  assert.match(await check(join(directory, 'n1')), /"errors": \[\],\s+"warnings": \[\]/)
 })

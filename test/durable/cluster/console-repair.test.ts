@@ -75,6 +75,23 @@ async function checkKeepsFocus(page: Page, name: string): Promise<void> {
   await page.unrouteAll({ behavior: 'wait' })
 }
 
+/**
+ * Focuses the Stop button of a job, and checks that the button keeps the focus when a newer job
+ * appears above it. Otherwise the Enter key would stop the wrong job.
+ */
+async function checkRowKeepsFocus(page: Page): Promise<void> {
+  const keys = ['2/older/order']
+  const counts = { found: 1, applied: 0, skipped: 0, failed: 0 }
+  const status = { phase: 'running', author: '', startedMs: 1, ...counts }
+  await page.route(/kinds\/plasma-bulk\/actors/, (route) => route.fulfill({ json: { keys } }))
+  await page.route(/actors\/plasma-bulk\/.*\/status/, (route) => route.fulfill({ json: status }))
+  await page.locator('#jobs tr', { hasText: 'older order' }).getByRole('button').focus()
+  keys.unshift('1/newer/order')
+  await shows(page, '#jobs tbody tr:first-child', 'newer order')
+  assert.match((await page.locator('#jobs tr:has(:focus)').textContent()) ?? '', /older order/)
+  await page.unrouteAll({ behavior: 'wait' })
+}
+
 test('every order is finished from the console', { skip: unlessInstalled(CHROMIUM) }, async (t) => {
   const cluster = await TestCluster.start({ sets: ['shards=0', 'userThreads=1'] })
   const client = connect({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS })
@@ -169,6 +186,7 @@ test('every order is finished from the console', { skip: unlessInstalled(CHROMIU
   await shows(page, '#jobs tbody tr:first-child', /^replay ledger.*done/)
   await look(page, 'jobs')
   await checkForgetsUnlistedJobs(page)
+  await checkRowKeepsFocus(page)
   await press(page, 'Overview', 'link')
   await shows(page, '#title', 'Nothing needs attention')
   shop.assertPaid('o', ORDERS)

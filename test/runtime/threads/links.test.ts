@@ -7,12 +7,13 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { NodeName } from '../../../src/base/ids.ts'
-import { encodeFrames } from '../../../src/net/frame.ts'
+import { decodeFrame, encodeFrames, MAX_FRAME_BYTES } from '../../../src/net/frame.ts'
 import type { PeerIdentity } from '../../../src/net/link.ts'
 import { Codec } from '../../../src/runtime/codec.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { NodeShards } from '../../../src/runtime/threads/node-shards.ts'
 import { LoopbackNetwork } from '../../net/loopback-links.ts'
+import { until } from '../../support/cluster.ts'
 import { add, counter, echo, N1, N2, normal, query, refOf } from '../support/actors.ts'
 import { testShardDeps } from '../support/worker.ts'
 
@@ -108,6 +109,23 @@ test('a request that a full link refuses fails at once', async () => {
   assert.deepEqual(await ask(), { ok: false, reason: 'overloaded' })
   const fromWorker = await node.request(1, 'ask-n2')
   assert.deepEqual(fromWorker, { ok: true, data: { ok: false, reason: 'overloaded' } })
+})
+
+test('a message that is too long for a frame is dropped without the rest of its batch', async () => {
+  const node = await joinNode(new LoopbackNetwork(), N1)
+  const frames: Uint8Array[] = []
+  const send = (_to: NodeName, _lane: string, frame: Uint8Array) => frames.push(frame) > 0
+  node.attach({ send, reject: assert.fail, peers: () => [], close: async () => {} })
+  node.up(identityOf(N2))
+  // All three are long enough for the bulk lane, and so share a batch.
+  for (const length of [5000, MAX_FRAME_BYTES, 5000])
+    node.external.send(refOf('echo', 'a', N2), normal('x'.repeat(length)))
+  const count = () => frames.flatMap((frame) => decodeFrame(frame, 1).tuples).length
+  await until(
+    10_000,
+    () => `${count()} messages were sent`,
+    () => count() === 2,
+  )
 })
 
 /** Delivers one frame from n2, and returns the reason for which the node rejects that peer. */

@@ -1,9 +1,9 @@
 /** What a node that was killed leaves on its disk. */
 
-// @covers src/node/{offline,new-cluster}/** src/cli/offline src/storage/level/open.ts
+// @covers src/node/{offline,new-cluster}/** src/cli/offline src/storage/level/open.ts src/node/start.ts
 
 import assert from 'node:assert/strict'
-import { cpSync } from 'node:fs'
+import { cpSync, globSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { groupId } from '../../src/base/ids.ts'
@@ -14,8 +14,10 @@ import { SHARD_ROWS } from '../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../src/storage/level/level-store.ts'
 import { openWholeStore } from '../../src/storage/level/open.ts'
 import { contains } from '../../src/storage/store.ts'
+import { Child } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
+import { PLASMA } from '../support/program.ts'
 
 const ALL_KEYS = { from: Uint8Array.of(0), to: Uint8Array.of(0xff, 0xff) }
 
@@ -46,4 +48,19 @@ test('a dry run of plasma recover changes no row and no log entry', async (t) =>
   const before = await contentsOf(copy)
   assert.ok(before.rows.length > 0 && before.logs.every(({ entries }) => entries.length > 0))
   assert.deepEqual(await contentsOf(data), before)
+})
+
+test('a node saves its compiled code at its start, so that a crash does not lose it', async (t) => {
+  const cluster = await TestCluster.create({ nodes: 1 })
+  const cache = join(cluster.directory, 'cache')
+  const env = {
+    XDG_CACHE_HOME: cache,
+    NODE_COMPILE_CACHE: undefined,
+    NODE_DISABLE_COMPILE_CACHE: undefined,
+  }
+  const args = [PLASMA, 'node', '-c', cluster.node(0).file, '--set', 'shards=0']
+  const node = new Child(process.execPath, args, { env, exitWithParent: true })
+  t.after(() => cluster.stop())
+  await node.waitUntilReady().finally(() => node.stop('SIGKILL'))
+  assert.ok(globSync('plasma/*/*', { cwd: cache }).length > 0)
 })
