@@ -12,7 +12,7 @@ RUN ln -s /opt/plasma-*/plasma /opt/plasma-*/flaredb /usr/local/bin/ \
 
 LABEL org.opencontainers.image.title="Plasma" \
   org.opencontainers.image.description="An actor-model cluster runtime" \
-  org.opencontainers.image.version="0.5.0" \
+  org.opencontainers.image.version="0.6.0" \
   org.opencontainers.image.licenses="Apache-2.0"
 
 # Reduces memory use with glibc.
