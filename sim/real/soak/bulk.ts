@@ -5,7 +5,7 @@
  */
 
 import { retryFor } from '../../../src/cli/smoke/check.ts'
-import { connect, textOf } from '../../../src/client/flaredb/index.ts'
+import { connect, type Row, textOf } from '../../../src/client/flaredb/index.ts'
 import { DEADLINE_MS, expect, type Load } from './loads.ts'
 
 const PREFIX = 'bulk/'
@@ -30,8 +30,14 @@ export function bulk(endpoints: readonly string[], durationUs: number): Load {
     for (const { error } of parts) if (error !== undefined) throw error
   }
 
+  async function scan(): Promise<Row[]> {
+    const found: Row[] = []
+    for await (const row of rows.scan({ prefix: PREFIX })) found.push(row)
+    return found
+  }
+
   async function finish(): Promise<void> {
-    const found = await retryFor(DEADLINE_MS, () => Array.fromAsync(rows.scan({ prefix: PREFIX })))
+    const found = await retryFor(DEADLINE_MS, scan)
     expect('the number of loaded rows', found.length, steps > 0 ? batches * BATCH_ROWS : 0)
     for (const { key, value } of found)
       expect(`the value of ${textOf(key)}`, textOf(value), valueAt(textOf(key)))

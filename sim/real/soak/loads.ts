@@ -93,8 +93,8 @@ export function orders(client: PlasmaClient, name: string): Load {
   const awaitEnd = (key: string, expected: object) =>
     retryFor(DEADLINE_MS, async () => {
       const { status, value, error } = await actors.workflow('order', key).status()
-      // The test kills workers, and the third lost attempt in a row parks a run for longer than this
-      // deadline. The load then resumes it, as an impatient operator would.
+      // The test kills workers, and the third lost attempt in a row parks a run for longer than
+      // this deadline. The load then resumes it, as an impatient operator would.
       if (status === 'parked' && error?.causes?.some(({ name }) => name === 'AttemptsLost'))
         await call(client, 'order', key, 'resume')
       expect(`the end of order ${key}`, { status, value, code: error?.code }, expected)

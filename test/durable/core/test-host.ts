@@ -108,6 +108,7 @@ export class TestHost implements ActorHost, TransactedActor {
     reserve: (...args) => this.reserve(...args),
     onInterrupted() {},
   }
+  readonly hasClusterVersion = () => true
   readonly row = ROW
   record = LIVE
   state: TransactedActor['state']

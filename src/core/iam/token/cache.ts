@@ -146,9 +146,9 @@ export class TokenCache implements Revocations {
 /** The subject of a federated principal may have slashes, but they name no org. */
 const orgIdOf = ({ kind, id }: PrincipalRef): string => (kind === 'federated' ? '' : id)
 
-/** As JSON, the bytes of a proof would count ten times their size. */
+/** Leaves out the proof, which is small, but would count ten times its size as JSON. */
 const countedOf = (record: CredentialRecord | undefined) =>
-  record && { ...record, proof: ' '.repeat(record.proof.length) }
+  record && { ...record, proof: undefined }
 
 function put<T>(map: Map<string, T>, id: string, value: T | undefined): void {
   if (value === undefined) map.delete(id)
