@@ -23,7 +23,7 @@ export const WORKFLOWS = [
     'a step that is tried again keeps its idempotency key',
     edit(
       'durable/workflows/commands.ts',
-      '{ onResult: onEffect(effect), data, repeats, queue, key }',
+      '{ onResult: onEffect(effect), data, repeats, resumes, queue, key }',
       '{ onResult: onEffect(effect), data, queue }',
     ),
   ),
