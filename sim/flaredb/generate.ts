@@ -22,6 +22,7 @@ import {
   type WorkloadSpec,
 } from '../engine/faults/schedule.ts'
 import type { SimMark } from '../engine/marks.ts'
+import { FILE_BYTES } from '../engine/world/compactor.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { withClocks } from './generate-clocks.ts'
 import { asSprint } from './generate-sprint.ts'
@@ -99,6 +100,7 @@ export function generateFlareSchedule(seed: number, profile: Profile): Schedule 
     ...(profile.isCalm
       ? []
       : generateCollectorCrashes(randomness.stream('fault', 'values'), cluster)),
+    ...generateDebt(randomness.stream('fault', 'debt')),
     ...(hasHotKey ? generateHotKey(randomness.stream('fault', 'hot-key')) : []),
   ]
   const timeline = [
@@ -270,6 +272,21 @@ export function generateNodeFaults(
     .map((step) => retarget(step, random))
 }
 
+/**
+ * In a third of the seeds, stores fall behind with their compactions for some seconds, so that
+ * regions pace the clients' writes. The workload is too small to cause such a backlog by itself.
+ */
+function generateDebt(random: RandomStream): Step[] {
+  if (random.below(3) > 0) return []
+  const fault: Fault = {
+    kind: 'slow-compaction',
+    node: random.pick(['all', 'region-leader', 'random']),
+    bytesPerSecond: 1024,
+    backlogBytes: random.between(8, 10) * FILE_BYTES,
+  }
+  return [{ atUs: random.below(FAULT_WINDOW_US), forUs: random.between(2, 10) * SECOND, fault }]
+}
+
 /** Crashes a node while it collects the files of its values, or one shard of that node. */
 function generateCollectorCrashes(random: RandomStream, { shards }: ClusterSpec): Step[] {
   return (['values.moved', 'values.removed'] as const).map((mark) => {
@@ -336,6 +353,9 @@ const FIRST_STEPS: readonly SimMark[] = [
   'region.mode-convert',
   'region.collected',
   'region.session-evicted',
+  'region.write-paced',
+  'raft.unfit-leader',
+  'values.moved',
 ]
 
 /** Makes many calls in the middle of some of those events. */

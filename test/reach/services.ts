@@ -43,6 +43,9 @@ export const SERVICES: readonly Service[] = [
       drop: ['driver.namespace-dropped', 'region.rows-deleted'],
       restore: ['flare.restored'],
       recover: ['flare.recovered-by-force'],
+      unfit: ['raft.unfit-leader'],
+      pace: ['region.write-paced'],
+      reclaim: ['values.moved', 'values.removed'],
     },
     seeds: { requests: 100, flare: 40, mode: 30, eventual: 20, feed: 20, placement: 6 },
     code: { client: ['src/client/flaredb'], handlers: ['src/api/flaredb'] },
@@ -88,6 +91,28 @@ export const SERVICES: readonly Service[] = [
         'src/api/access/open-streams.ts',
         'src/api/access',
       ],
+    },
+  },
+  // Clients do not call these parts through gRPC, so only their lines are measured.
+  {
+    name: 'base',
+    apis: [],
+    events: {},
+    seeds: { health: 20, load: 6, replicated: 30 },
+    code: {
+      health: [
+        'src/core/health',
+        'src/actors/health-monitor',
+        'src/actors/failure-detector',
+        'src/actors/raft-peer/succession.ts',
+      ],
+      pacing: [
+        'src/storage/compaction-debt.ts',
+        'src/core/flaredb/region/pacer.ts',
+        'src/api/flaredb/router/write-windows.ts',
+      ],
+      'value files': ['src/storage/values'],
+      'replicated actors': ['src/actors/runtime-actors/replicated', 'src/actors/roster-group'],
     },
   },
 ]

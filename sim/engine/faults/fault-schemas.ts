@@ -322,6 +322,11 @@ export const FAULTS: Kinds<Fault> = {
         SIZE.between(1024, 2 ** 30),
         'The bytes of new rows that the store compacts per second',
       ),
+      backlogBytes: optional(
+        'backlog',
+        SIZE.between(0, 2 ** 20 + 2 ** 18),
+        'The bytes of rows that already wait for a compaction when the fault begins',
+      ),
     }),
   ],
   'stall-disk': ["Blocks all syncs of a node's disk", mapping({ node })],

@@ -54,7 +54,7 @@ function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
         disk.slowReads = undefined
       }
     case 'slow-compaction':
-      return disk.compactor.slowDown(fault.bytesPerSecond)
+      return disk.compactor.slowDown(fault.bytesPerSecond, fault.backlogBytes)
     case 'stall-disk':
       disk.stall(true)
       return () => disk.stall(false)

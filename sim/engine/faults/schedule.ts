@@ -471,7 +471,12 @@ export type Fault =
   /** Background reads return late, with the state at their start. */
   | ({ readonly kind: 'slow-reads'; readonly node: Target } & Delay)
   /** The store compacts only this many bytes of new rows per second. */
-  | { readonly kind: 'slow-compaction'; readonly node: Target; readonly bytesPerSecond: number }
+  | {
+      readonly kind: 'slow-compaction'
+      readonly node: Target
+      readonly bytesPerSecond: number
+      readonly backlogBytes?: number
+    }
   | { readonly kind: 'stall-disk'; readonly node: Target }
   | { readonly kind: 'full-disk'; readonly node: Target; readonly freeBytes: number }
   /** Cuts the node's power, and damages durable bytes of its Raft log or of its data rows. */

@@ -35,8 +35,9 @@ export class SimCompactor {
   }
 
   /** Starts the fault, and returns a function that ends it and removes the files at once. */
-  slowDown(bytesPerSecond: number): () => void {
-    this.#fault = { bytesPerSecond, bytes: 0, isCompacting: false }
+  slowDown(bytesPerSecond: number, backlogBytes = 0): () => void {
+    this.#fault = { bytesPerSecond, bytes: backlogBytes, isCompacting: false }
+    this.#compactIfDue()
     return () => {
       this.#fault = undefined
       this.#onCompacted()
