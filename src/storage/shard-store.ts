@@ -158,6 +158,13 @@ export class ShardStore implements Store {
       values.check(this.#options.limits.checkMs, this.#batches.fail)
   }
 
+  /** Fails with `DamagedStore` if a file of large values is missing, or is cut short. */
+  checkValueFiles(done: Callback<void>): void {
+    const steps = new Steps()
+    for (const values of this.#values) steps.add((next) => values.checkFiles(next))
+    steps.add((next) => next(undefined), done)
+  }
+
   /**
    * From now on, frees the space of deleted rows in the background. Call it before the first
    * commit.

@@ -59,7 +59,8 @@ class Shards {
     this.#close = close
     const mark = (name: string): void => void this.marks.push(name)
     this.stores = Array.from({ length: count }, (_, index) => {
-      const areas = [{ ...AREA, headerBytesOf: () => 3, writer: { index, count } }]
+      const writer = { index, count }
+      const areas = [{ ...AREA, headerBytesOf: () => 3, recordsSizes: true, writer }]
       return openShard({ shard: index, limits, areas, mark }).store
     })
     for (const store of this.stores) store.startReclaiming()
@@ -83,6 +84,14 @@ class Shards {
       for (const store of this.stores.toReversed()) store.checkGarbage()
       this.run()
     }
+  }
+
+  /** Returns the error with which a start would end. */
+  checkFiles(): string | undefined {
+    const errors: (Error | undefined)[] = []
+    for (const store of this.stores) store.checkValueFiles((error) => errors.push(error))
+    this.run()
+    return errors.find(Boolean)?.message
   }
 
   assertHas(expected: readonly string[]): void {
@@ -123,6 +132,24 @@ describe('values that several shards write', () => {
       shards.assertHas(ALL.slice(0, 1))
     })
   }
+
+  it('are checked at a start, which finds a file that is cut short or missing', () => {
+    const shards = new Shards(2)
+    shards.write(0, ALL.map(put))
+    shards.write(1, ALL.filter((_, i) => i % 2 > 0).map(remove))
+    shards.wait()
+    shards.restart(2)
+    assert.equal(shards.checkFiles(), undefined)
+
+    // The collector has written the last file, when it moved the live values.
+    const files = shards.disk.files(AREA.series)
+    const last = Math.max(...files.list())
+    files.truncate(last, 1)
+    assert.match(shards.checkFiles() ?? '', /has only 1 of its \d+ bytes/)
+    shards.restart(2)
+    files.remove(last)
+    assert.match(shards.checkFiles() ?? '', /is missing/)
+  })
 
   it('stay in files that are mostly live, until the disk is nearly full', () => {
     const shards = new Shards(1)

@@ -499,6 +499,9 @@ export class SimNode {
     if (shardOfKey(valueGroup, workers) === shard)
       areas.push(groupArea(groupRange(valueGroup), segmentLimits.largeBytes))
     const opened = this.#openShard(running, shard, areas)
+    opened.store.checkValueFiles((error) => {
+      if (error instanceof DamagedStore) throw error
+    })
     opened.store.startReclaiming()
     running.shardStores[shard] = opened
     // A node without the base runs no group that could write to an area.

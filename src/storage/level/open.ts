@@ -43,6 +43,10 @@ export async function openShardStore(
   return closeOnError(level, options, async () => {
     if (options.shard === 0) await placeLogs(level, options, options.shardOf)
     const { store, close } = recoverShard(level, options, options.shard)
+    await promisify(store.checkValueFiles.bind(store))().catch(async (error: unknown) => {
+      await close()
+      throw error
+    })
     store.startReclaiming()
     const garbageCheck = setInterval(() => store.checkGarbage(), STORE_LIMITS.checkMs).unref()
     return {

@@ -20,6 +20,11 @@ export interface ValueArea {
    */
   readonly mayBlock: boolean
   /**
+   * Whether LevelDB records the size of each file, so that a start notices one that is missing or
+   * cut short. A key-value group needs no such rows, and Plasma 0.5 would not keep them current.
+   */
+  readonly recordsSizes: boolean
+  /**
    * Whether a put in the range goes to a file. Reads look only at the stored row, so this rule may
    * change at any time.
    */
@@ -48,6 +53,7 @@ export const groupArea = (range: KeyRange, largeBytes: number): OpenArea => ({
   range,
   headerBytesOf: () => 0,
   mayBlock: false,
+  recordsSizes: false,
   belongsInFile: (_, record) => record.length > largeBytes,
   writer: SOLE_WRITER,
 })

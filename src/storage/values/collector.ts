@@ -20,7 +20,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
 import { type Procedure, perform, runProcedure } from '../procedure.ts'
-import { openRecord } from '../record.ts'
+import { DamagedStore, openRecord } from '../record.ts'
 import type { SegmentFiles } from '../segments/files.ts'
 import { Steps } from '../steps.ts'
 import {
@@ -36,7 +36,16 @@ import {
 import type { OpenArea } from './area.ts'
 import { type CollectionLimits, chooseFiles, duePass, type FileUse } from './collection-policy.ts'
 import { decodePointer, type Pointer } from './pointer.ts'
-import { collectorOp, decodeWriter, readCollector, readWriter, writerRange } from './progress.ts'
+import {
+  collectorOp,
+  decodeFileSize,
+  decodeWriter,
+  fileSizeRange,
+  forgetFileOp,
+  readCollector,
+  readWriter,
+  writerRange,
+} from './progress.ts'
 import type { ValueLog } from './value-log.ts'
 import type { MovedValue, ValueWriter } from './value-writer.ts'
 
@@ -100,6 +109,14 @@ export class Collector {
     )
   }
 
+  /** Fails with `DamagedStore` if a file is missing, or is shorter than LevelDB has recorded. */
+  checkFiles(done: Callback<void>): void {
+    this.#passes.add(
+      (next) => runProcedure(this.#checkFiles(), next),
+      (error) => done(this.#isClosed ? undefined : error),
+    )
+  }
+
   /** Runs a pass that defers nothing. */
   collect(done: Callback<void>): void {
     this.#passes.add((next) => runProcedure(this.#pass(false), next), done)
@@ -109,6 +126,23 @@ export class Collector {
   close(done: () => void): void {
     this.#isClosed = true
     this.#passes.close(done)
+  }
+
+  *#checkFiles(): Procedure {
+    const { store, files, area } = this.#options
+    for (let range: KeyRange | undefined = fileSizeRange(area.series); range !== undefined; ) {
+      const unread: KeyRange = range
+      const page = yield* perform<Page>((done) => store.scan(unread, DEFAULT_PAGE_LIMIT, done))
+      // The files are listed after the rows were read, because other shards keep adding both.
+      const present = new Set(page.rows.length > 0 ? files.list() : [])
+      for (const { segment, bytes } of page.rows.map((row) => decodeFileSize(...row))) {
+        const path = files.pathOf(segment)
+        if (!present.has(segment)) throw new DamagedStore(`${path} is missing`)
+        if (files.sizeOf(segment) < bytes)
+          throw new DamagedStore(`${path} has only ${files.sizeOf(segment)} of its ${bytes} bytes`)
+      }
+      range = page.more ? rangeAfter(unread, page.rows) : undefined
+    }
   }
 
   *#passIfDue(): Procedure {
@@ -239,6 +273,12 @@ export class Collector {
   }
 
   *#remove(segments: readonly number[]): Procedure {
+    const { store, area } = this.#options
+    // After a crash, a file without a size is only garbage, but a size without a file is damage.
+    if (area.recordsSizes && segments.length > 0) {
+      const ops = segments.map((segment) => forgetFileOp(area.series, segment))
+      yield* perform((done) => store.commit(ops, done))
+    }
     for (const segment of segments) {
       this.#stopIfClosed()
       this.#options.mark?.('values.removed')

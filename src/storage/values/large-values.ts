@@ -74,6 +74,12 @@ export class LargeValues implements SizedStore {
     if (this.#options.files.list().length > 0) this.#writer.seal(done)
   }
 
+  /** On the shard that collects, fails if a file is missing or cut short. */
+  checkFiles(done: Callback<void>): void {
+    if (this.#collector && this.#options.area.recordsSizes) this.#collector.checkFiles(done)
+    else done(undefined)
+  }
+
   commit(ops: readonly StoreOp[], done: Callback<void>): void {
     this.#writer.commit(ops, done)
   }

@@ -4,6 +4,7 @@
  *
  *     n | files/<series>/<index>    a writer:       head (8) | freed bytes (8)
  *     n | files/<series>            the collector:  counted bytes (8) | deferred bytes (8) | costly bytes (8)
+ *     n | sizes/<series>/<file>     a file:         file (8) | bytes (8)
  *
  * Plasma 0.5 ignores these rows, so they are written whatever the cluster version is.
  */
@@ -11,7 +12,7 @@
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeKey, nodeRange } from '../keyspace.ts'
 import { openRecord, sealRecord } from '../record.ts'
-import type { KeyRange, PutOp, RowStore } from '../store.ts'
+import type { KeyRange, PutOp, RowStore, StoreOp } from '../store.ts'
 
 export interface WriterProgress {
   /**
@@ -65,6 +66,24 @@ export function readCollector(rows: Rows, series: string): CollectorProgress {
   const key = collectorKey(series)
   const [countedBytes = 0, deferredBytes = 0, costlyBytes = 0] = numbersIn(key, rows.get(key))
   return { countedBytes, deferredBytes, costlyBytes }
+}
+
+const sizeKey = (series: string, segment: number): Bytes => nodeKey(`sizes/${series}/${segment}`)
+
+/** Records that a file has at least this many durable bytes. */
+export const fileSizeOp = (series: string, segment: number, bytes: number): PutOp =>
+  putNumbers(sizeKey(series, segment), [segment, bytes])
+
+export const forgetFileOp = (series: string, segment: number): StoreOp => ({
+  type: 'delete',
+  key: sizeKey(series, segment),
+})
+
+export const fileSizeRange = (series: string): KeyRange => nodeRange(`sizes/${series}/`)
+
+export function decodeFileSize(key: Bytes, record: Bytes): { segment: number; bytes: number } {
+  const [segment = 0, bytes = 0] = numbersIn(key, record)
+  return { segment, bytes }
 }
 
 function putNumbers(key: Bytes, numbers: readonly number[]): PutOp {

@@ -12,7 +12,7 @@ import { Steps } from '../steps.ts'
 import { type Callback, contains, type PutOp, type SizedStore, type StoreOp } from '../store.ts'
 import type { OpenArea } from './area.ts'
 import { encodePointer, type Pointer } from './pointer.ts'
-import { type WriterProgress, writerOp } from './progress.ts'
+import { fileSizeOp, type WriterProgress, writerOp } from './progress.ts'
 import type { ValueLog } from './value-log.ts'
 
 export interface MovedValue {
@@ -67,7 +67,11 @@ export class ValueWriter {
           expected: stored,
           value: this.#encode(key, record, pointers[i] as Pointer),
         }))
-        this.#store.replace(replacements, next)
+        const replace = (error?: Error): void =>
+          error === undefined ? this.#store.replace(replacements, next) : next(error)
+        const sizeOps = this.#sizeOps(pointers)
+        if (sizeOps.length > 0) this.#store.commit(sizeOps, replace)
+        else replace()
       })
     this.#steps.add(step, done)
   }
@@ -99,7 +103,7 @@ export class ValueWriter {
         const value = this.#encode(op.key, op.value, pointers[next++] as Pointer)
         return { type: 'put', key: op.key, value }
       })
-      withPointers.push(this.#progressOp(freedBytes))
+      withPointers.push(this.#progressOp(freedBytes), ...this.#sizeOps(pointers))
       this.#store.commit(withPointers, done)
     })
   }
@@ -107,6 +111,13 @@ export class ValueWriter {
   #encode(key: Bytes, record: Bytes, pointer: Pointer): Bytes {
     const payload = record.subarray(RECORD_HEADER_BYTES)
     return encodePointer(key, pointer, payload.subarray(0, this.#area.headerBytesOf(payload)))
+  }
+
+  /** `pointers` are those of one append, which goes to one file. */
+  #sizeOps(pointers: readonly Pointer[]): StoreOp[] {
+    const { series, recordsSizes } = this.#area
+    const last = pointers.at(-1)
+    return recordsSizes && last ? [fileSizeOp(series, last.segment, last.offset + last.length)] : []
   }
 
   #progressOp(newlyFreedBytes: number): StoreOp {

@@ -309,6 +309,11 @@ segment record:
     - (type): put
       (key): "0x7a010267"
       (value): "0x015db327db5b5b226b5c75303030306579222c226b5c75303030306579222c375d5d"
+size of a file of large values:
+  (sample):
+    (type): put
+    (key): "0x6e73697a65732f76657273696f6e732f33"
+    (value): "0x01e4b81c3700000000000000030000000000000102"
 staged rows of Chainfire:
   (sample):
     - (type): put

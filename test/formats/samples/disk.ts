@@ -40,7 +40,7 @@ import {
   encodePointer,
   headerRecordOf,
 } from '../../../src/storage/values/pointer.ts'
-import { collectorOp, writerOp } from '../../../src/storage/values/progress.ts'
+import { collectorOp, fileSizeOp, writerOp } from '../../../src/storage/values/progress.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
 import { unused } from '../../support/unused.ts'
 import { valueFor } from '../describe.ts'
@@ -183,6 +183,7 @@ disk.output('progress of the files of large values', () => [
   writerOp('versions', 2, { head: 3, freedBytes: 0x0102 }),
   collectorOp('versions', { countedBytes: 0x0304, deferredBytes: 5, costlyBytes: 6 }),
 ])
+disk.output('size of a file of large values', () => fileSizeOp('versions', 3, 0x0102))
 disk.output("name of a file of FlareDB's values", () =>
   new DiskSegmentFiles(
     { directory: 'store', sync: true },

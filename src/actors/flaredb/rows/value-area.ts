@@ -23,5 +23,6 @@ export const versionArea = (largeBytes: number, isUpgraded: () => boolean): Valu
   // A scan needs one read for each row, and a region already blocks to read a single row from
   // LevelDB.
   mayBlock: true,
+  recordsSizes: true,
   belongsInFile: (key, record) => record.length > largeBytes && isVersionKey(key) && isUpgraded(),
 })
