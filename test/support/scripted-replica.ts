@@ -69,6 +69,7 @@ export class ScriptedReplica extends Replica {
         scans: new ScanCacheBudget(1024 * 1024),
       },
       scanSlots: createScanSlots(),
+      hasClusterVersion: () => true,
       pacer: new Pacer(),
     })
     this.raft.step({ type: 'campaign' })

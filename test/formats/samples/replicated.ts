@@ -188,6 +188,12 @@ replicated.sample(
   encodeRegionEntry,
   decodeRegionEntry,
 )
+replicated.sample(
+  'region entry: data that raises the size',
+  { ...empty, freed, found: { rows: 23, bytes: 24 } } as RegionEntry,
+  encodeRegionEntry,
+  decodeRegionEntry,
+)
 replicated.record('region entry: administration', encodeRegionEntry, decodeRegionEntry)
 
 replicated.output('region group', () => regionGroup(regionId(1)))

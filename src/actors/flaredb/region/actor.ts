@@ -23,7 +23,7 @@ import {
   handleRequests,
   ScopedContext,
 } from '../../../runtime/index.ts'
-import type { NodeActorDeps } from '../../options.ts'
+import { hasClusterVersion, type NodeActorDeps } from '../../options.ts'
 import { escalateCorruption, type RecoveredRaft, recoverRaft } from '../../raft-peer/log-store.ts'
 import type { FlareNodeOptions } from '../options.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
@@ -201,6 +201,7 @@ class RegionActor implements Actor<RegionProtocol> {
           scanSlots,
           pacer,
           leases,
+          hasClusterVersion: (version) => hasClusterVersion(nodeDeps, version),
           isUpgraded: () => nodeDeps.versions().disk >= VERSION_0_6,
         },
         coprocessor,

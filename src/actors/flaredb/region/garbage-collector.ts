@@ -5,10 +5,11 @@
  * the data.
  *
  * A split only estimates the sizes of its parts. A pass that no write has disturbed corrects that,
- * or a region that has emptied might never merge.
+ * or a region that has emptied might never merge, and a namespace could exceed its quota for good.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
+import { VERSION_0_6 } from '../../../base/versions.ts'
 import { earlierTs, MAX_TS, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { CommandResult, Size, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
@@ -153,15 +154,25 @@ export class GarbageCollector {
   #correctSize({ kept, changeCount, safePoint }: Pass): void {
     const { state, descriptor } = this.#replica
     if (kept === undefined || changeCount !== state.changeCount) return
-    const rows = Math.max(0, state.size.rows - kept.rows)
-    const bytes = Math.max(0, state.size.bytes - kept.bytes)
-    if (rows + bytes === 0) return
+    const excess = beyond(state.size, kept)
+    const shortfall = this.#replica.hasClusterVersion(VERSION_0_6)
+      ? beyond(kept, state.size)
+      : undefined
+    if (excess === undefined && shortfall === undefined) return
     this.#commands.submitInternal({
       op: 'collect',
       safePoint,
       from: descriptor.from,
       limit: 1,
-      excess: { rows, bytes },
+      excess: excess ?? { rows: 0, bytes: 0 },
+      shortfall,
     })
   }
+}
+
+/** Returns by how much one size exceeds another, or undefined if it does not. */
+function beyond(size: Size, other: Size): Size | undefined {
+  const rows = Math.max(0, size.rows - other.rows)
+  const bytes = Math.max(0, size.bytes - other.bytes)
+  return rows + bytes > 0 ? { rows, bytes } : undefined
 }

@@ -3,7 +3,7 @@
  * stored and replicated.
  *
  *     entry:   format version (1) | kind (1) | body
- *     data:    epoch version (8) | flags (1) | if flagged: results, safe point, freed, watermarks | count (4) | rows
+ *     data:    epoch version (8) | flags (1) | if flagged: results, safe point, freed, found, watermarks | count (4) | rows
  *     results: count (4) | each: session (8) | sequence (8) | ackedBelow (8) | version (8) | if flagged: span
  *     span:    from (4) | to (4), both 0 for a result that has none
  *     row:     kind (1) | length, key | fields of that kind (see `writeRow`)
@@ -48,12 +48,15 @@ const HAS_WATERMARKS = 0x08
  * Routers send spans only from cluster version 25 on, so an older replica never meets this flag.
  */
 const HAS_SPANS = 0x10
-const KNOWN_FLAGS = HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED | HAS_WATERMARKS | HAS_SPANS
+/** A leader sets this flag only from cluster version 25 on. */
+const HAS_FOUND = 0x20
+const KNOWN_FLAGS =
+  HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED | HAS_WATERMARKS | HAS_SPANS | HAS_FOUND
 const DATA_HEADER_BYTES = HEADER_BYTES + 8 + 1 + 4
 const RESULT_BYTES = 32
 const SPAN_BYTES = 8
 const SAFE_POINT_BYTES = 8
-const FREED_BYTES = 16
+const SIZE_BYTES = 16
 
 const ROWS = ['version', 'drop', 'lock', 'unlock', 'converted'] as const
 /** The kind and the key length. */
@@ -83,7 +86,7 @@ export function decodeRegionEntry(bytes: Bytes): RegionEntry {
 }
 
 function encodeData(entry: DataEntry): Bytes {
-  const { sessionResults, safePoint, freed, writes } = entry
+  const { sessionResults, safePoint, freed, found, writes } = entry
   const hasFreed = freed.rows > 0 || freed.bytes > 0
   const packed = entry.watermarks && pack(encodeChecked(watermarks, entry.watermarks))
   const hasSpans = sessionResults.some(({ idempotencyKey }) => idempotencyKey.span !== undefined)
@@ -91,7 +94,8 @@ function encodeData(entry: DataEntry): Bytes {
   if (sessionResults.length > 0) length += 4 + sessionResults.length * RESULT_BYTES
   if (hasSpans) length += sessionResults.length * SPAN_BYTES
   if (safePoint !== undefined) length += SAFE_POINT_BYTES
-  if (hasFreed) length += FREED_BYTES
+  if (hasFreed) length += SIZE_BYTES
+  if (found !== undefined) length += SIZE_BYTES
   if (packed !== undefined) length += 4 + packed.length
   for (const write of writes) length += rowBytes(write)
 
@@ -103,6 +107,7 @@ function encodeData(entry: DataEntry): Bytes {
     (sessionResults.length === 0 ? 0 : HAS_RESULTS) |
       (safePoint === undefined ? 0 : HAS_SAFE_POINT) |
       (hasFreed ? HAS_FREED : 0) |
+      (found === undefined ? 0 : HAS_FOUND) |
       (packed === undefined ? 0 : HAS_WATERMARKS) |
       (hasSpans ? HAS_SPANS : 0),
   )
@@ -114,6 +119,10 @@ function encodeData(entry: DataEntry): Bytes {
   if (hasFreed) {
     writer.count(freed.rows)
     writer.count(freed.bytes)
+  }
+  if (found !== undefined) {
+    writer.count(found.rows)
+    writer.count(found.bytes)
   }
   if (packed !== undefined) writer.lengthPrefixed(packed)
   writer.uint32(writes.length)
@@ -132,6 +141,9 @@ function decodeData(reader: ByteReader): DataEntry {
     (flags & HAS_FREED) === 0
       ? { rows: 0, bytes: 0 }
       : { rows: reader.count(), bytes: reader.count() }
+  const found = (flags & HAS_FOUND) !== 0 && {
+    found: { rows: reader.count(), bytes: reader.count() },
+  }
   const added = (flags & HAS_WATERMARKS) !== 0 && {
     watermarks: watermarks.decode(unpack(reader.lengthPrefixed())),
   }
@@ -141,7 +153,7 @@ function decodeData(reader: ByteReader): DataEntry {
   const writes: RegionWrite[] = []
   for (let i = 0; i < rows; i++) writes.push(readRow(reader))
   reader.end()
-  return { type: 'data', version, writes, freed, sessionResults, safePoint, ...added }
+  return { type: 'data', version, writes, freed, sessionResults, safePoint, ...found, ...added }
 }
 
 function writeResult(

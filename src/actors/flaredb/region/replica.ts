@@ -66,6 +66,8 @@ export interface ReplicaOptions
   readonly scanSlots: ShardScanSlots
   /** All regions of a shard share it. */
   readonly pacer: Pacer
+  /** Tells whether the formats of a cluster version may be written and sent. */
+  readonly hasClusterVersion: (version: number) => boolean
 }
 
 /** Statistics of an eventual region, whose data is outside the Raft state machine. */
@@ -98,6 +100,7 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly load: RegionLoad
   readonly cacheBudgets: CacheBudgets
   readonly scanSlots: ShardScanSlots
+  readonly hasClusterVersion: ReplicaOptions['hasClusterVersion']
   /** The applied state. A snapshot replaces it. */
   state: RegionReplica
   /** Recent changes, on a leader that has change feed subscribers. */
@@ -116,7 +119,15 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly #peerCache = new Map<PeerId, NodeName>()
   readonly #pacer: Pacer
 
-  constructor({ options, state, cacheBudgets, scanSlots, pacer, ...raftOptions }: ReplicaOptions) {
+  constructor({
+    options,
+    state,
+    cacheBudgets,
+    scanSlots,
+    pacer,
+    hasClusterVersion,
+    ...raftOptions
+  }: ReplicaOptions) {
     const { id, namespace } = state.descriptor
     const { node, limits, workers } = options
     this.context = raftOptions.context
@@ -128,6 +139,7 @@ export class Replica implements Peers<RegionDescriptor> {
     this.data = new NamespaceKeys(namespace)
     this.state = state
     this.cacheBudgets = cacheBudgets
+    this.hasClusterVersion = hasClusterVersion
     this.scanSlots = scanSlots
     this.#pacer = pacer
     this.store = storeActor.ref(node, node)

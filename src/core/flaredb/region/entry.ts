@@ -30,6 +30,8 @@ export interface DataEntry {
   readonly writes: readonly RegionWrite[]
   /** The size of the versions that the entry drops. */
   readonly freed: Size
+  /** The size of stored versions that the region's size has not counted so far. */
+  readonly found?: Size | undefined
   readonly sessionResults: readonly SessionResult[]
   /** If set, raises the region's safe point. */
   readonly safePoint: Timestamp | undefined

@@ -534,7 +534,7 @@ export class Evaluator {
 
   #propose(task: Task, proposal: Proposal): void {
     const { taskId } = task
-    const { writes, commitTs, sessionResults = [], freed, safePoint, watermarks } = proposal
+    const { writes, commitTs, sessionResults = [], freed, found, safePoint, watermarks } = proposal
     task.proposal = proposal
     if (commitTs !== undefined) this.#inFlight.add(taskId, commitTs)
     else if (task.command.op === 'prewrite') this.#pendingPrewrites.add(taskId)
@@ -545,6 +545,7 @@ export class Evaluator {
       freed: freed ?? NOTHING_FREED,
       sessionResults,
       safePoint,
+      ...(found && { found }),
       ...(watermarks && { watermarks }),
     }
     const isPipelined = task.canPipeline && this.#latches.pipelineTs(task.keyTexts) !== NO_TS

@@ -231,8 +231,8 @@ export class RegionReplica {
     }
     this.#writtenRows += rows - meta.size.rows
     meta.size = {
-      rows: Math.max(0, rows - entry.freed.rows),
-      bytes: Math.max(0, bytes - entry.freed.bytes),
+      rows: Math.max(0, rows + (entry.found?.rows ?? 0) - entry.freed.rows),
+      bytes: Math.max(0, bytes + (entry.found?.bytes ?? 0) - entry.freed.bytes),
     }
     if (entry.safePoint !== undefined) {
       meta.safePoint = laterTs(meta.safePoint, entry.safePoint)

@@ -398,7 +398,10 @@ export const lockWait = struct({
   waitMs: count,
 })
 
-export type RegionCommand = WithOptional<Infer<typeof commandFields>, 'watermarks' | 'excess'>
+export type RegionCommand = WithOptional<
+  Infer<typeof commandFields>,
+  'watermarks' | 'excess' | 'shortfall'
+>
 const commandFields = union('op', {
   /** An atomic batch with one commit timestamp. Writes nothing unless all expectations hold. */
   write: struct({
@@ -450,6 +453,8 @@ const commandFields = union('op', {
     limit: count,
     /** By how much the region's size is too high. */
     excess: added(size),
+    /** By how much it is too low. This needs the cluster version of 0.6. */
+    shortfall: added(size),
   }),
 })
 export const regionCommand = commandFields as Schema<RegionCommand>

@@ -88,6 +88,20 @@ test('a pass of the garbage collector corrects the estimated size of a child', a
   assert.deepEqual(size(), { rows: whole.rows / 2, bytes: whole.bytes / 2 })
 })
 
+test('a pass of the garbage collector also corrects a size that is too low', async () => {
+  const cluster = await populatedCluster()
+  const leader = await cluster.waitForServing()
+  const size = () => cluster.peer(leader)?.state.size
+  const whole = size() ?? assert.fail()
+  const [early, excess] = [await cluster.timestamp(), { rows: 1, bytes: 5 }]
+  await cluster.write({ op: 'collect', safePoint: early, from: bytes(''), limit: 1, excess })
+  assert.equal(size()?.rows, whole.rows - 1)
+  const safePoint = await cluster.timestamp()
+  cluster.send(regionActor.ref(leader, String(FIRST)), { kind: 'safe-point', safePoint })
+  await cluster.world.advance(2000)
+  assert.deepEqual(size(), whole)
+})
+
 test('a child garbage-collects versions that it inherited', async () => {
   const cluster = await populatedCluster()
   const old = await cluster.put('a', 'old')

@@ -57,6 +57,7 @@ export interface Proposal {
   readonly commitTs?: Timestamp
   readonly sessionResults?: readonly SessionResult[]
   readonly freed?: Size
+  readonly found?: Size | undefined
   readonly safePoint?: Timestamp
   readonly watermarks?: Watermarks | undefined
   /** Set if the command does not fit in one entry: it resumes at this key index. */

@@ -49,8 +49,8 @@ export function createRangeScan(
       ts,
       locksIn(range, replica, () => true),
     )
-  const { safePoint, excess = { rows: 0, bytes: 0 } } = command
-  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, replica.safePoint, excess)
+  const { safePoint } = command
+  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, replica.safePoint, command)
 }
 
 /**
@@ -142,14 +142,20 @@ class DeleteRangeScan implements RangeScan {
   }
 }
 
+/** By how much the region's recorded size is wrong. */
+interface SizeError {
+  readonly excess?: Size | undefined
+  readonly shortfall?: Size | undefined
+}
+
 class GcRangeScan implements RangeScan {
   readonly #scan: GcScan
   readonly #safePoint: Timestamp
   readonly #appliedSafePoint: Timestamp
-  readonly #excess: Size
+  readonly #sizeError: SizeError
 
-  constructor(scan: GcScan, safePoint: Timestamp, appliedSafePoint: Timestamp, excess: Size) {
-    this.#excess = excess
+  constructor(scan: GcScan, safePoint: Timestamp, appliedSafePoint: Timestamp, error: SizeError) {
+    this.#sizeError = error
     this.#scan = scan
     this.#safePoint = safePoint
     this.#appliedSafePoint = appliedSafePoint
@@ -175,15 +181,13 @@ class GcRangeScan implements RangeScan {
   evaluate(): Decision {
     const { drops, stripped, freed: dropped, next, dueTs, kept } = this.#scan
     const result = { op: 'collected', rows: dropped.rows, next, dueTs, kept } as const
-    const freed = {
-      rows: dropped.rows + this.#excess.rows,
-      bytes: dropped.bytes + this.#excess.bytes,
-    }
-    if (freed.rows + freed.bytes === 0 && this.#safePoint <= this.#appliedSafePoint)
-      return reply(result)
+    const { excess = { rows: 0, bytes: 0 }, shortfall: found } = this.#sizeError
+    const freed = { rows: dropped.rows + excess.rows, bytes: dropped.bytes + excess.bytes }
+    const keepsSize = freed.rows + freed.bytes === 0 && found === undefined
+    if (keepsSize && this.#safePoint <= this.#appliedSafePoint) return reply(result)
     const writes = drops.map(({ key, commitTs }): RegionWrite => ({ row: 'drop', key, commitTs }))
     for (const row of stripped) writes.push({ row: 'version', version: commitRecordOnly(row) })
-    return { type: 'propose', writes, result, freed, safePoint: this.#safePoint }
+    return { type: 'propose', writes, result, freed, found, safePoint: this.#safePoint }
   }
 }
 
