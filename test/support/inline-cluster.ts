@@ -197,6 +197,10 @@ export class InlineCluster {
     }
   }
 
+  store(name: NodeName): MemoryStore {
+    return this.#stores.get(name) as MemoryStore
+  }
+
   /** Admits a node with an empty disk, to the reserved place `id` if given, and starts it. */
   async join(name: NodeName, role: Role, id?: string): Promise<void> {
     const incarnation = `${name}-joined-${++this.#joins}`
@@ -269,7 +273,7 @@ export class InlineCluster {
    * restores the copy.
    */
   async backUp(name: NodeName): Promise<() => void> {
-    const store = this.#stores.get(name) as MemoryStore
+    const store = this.store(name)
     const all = { from: Uint8Array.of(0), to: Uint8Array.of(0xff, 0xff) }
     const limit = { rows: 1e6, bytes: 1e9 }
     const page = await promisify(store.scan.bind(store))(all, limit)

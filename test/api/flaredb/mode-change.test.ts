@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { GROUP_LIMITS } from '../../../src/actors/options.ts'
 import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
@@ -218,4 +219,20 @@ test('a transaction that overlaps a change to eventual stays atomic', async () =
   const strongValues = await world.read(['s'])
   assert.deepEqual(eventualValues, strongValues)
   assert.equal(eventualValues.length, result.type === 'committed' ? 1 : 0)
+})
+
+test('a change of the mode is refused while a store lacks the room for a second copy', async () => {
+  const world = new ModeWorld()
+  await world.create('eventual')
+  await world.rawPut('k', 'v'.repeat(10_000))
+  const store = world.cluster.store(world.nodes[1])
+  const stats = store.stats()
+  store.stats = () => ({ ...stats, freeBytes: GROUP_LIMITS.minFreeBytes + 5000 })
+  await world.cluster.world.advance(20_000)
+  const refused = await world.outcome(world.flare().setNamespaceMode(NS, 'strong'))
+  assert.match(inspect(refused), /store n2 needs 1 MiB for a second copy of its rows/)
+
+  store.stats = () => stats
+  await world.cluster.world.advance(20_000)
+  await world.changeMode('strong')
 })

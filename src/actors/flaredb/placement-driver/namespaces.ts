@@ -6,7 +6,7 @@ import type { NodeName } from '../../../base/ids.ts'
 import { VERSION_0_6 } from '../../../base/versions.ts'
 import { modeOf } from '../../../core/flaredb/eventual/types.ts'
 import { pickStores } from '../../../core/flaredb/placement/cluster-view.ts'
-import { requestMode } from '../../../core/flaredb/placement/mode-change.ts'
+import { describeLackOfRoom, requestMode } from '../../../core/flaredb/placement/mode-change.ts'
 import {
   createNamespace,
   DEFAULT_NAMESPACE,
@@ -99,8 +99,16 @@ export class Namespaces {
         reject(caller, 'busy', `the mode of namespace ${name} is changing: ${updated}`)
         return
       }
-      if (updated !== record)
-        this.#state.cluster.put({ type: 'namespace', id: name, value: updated })
+      const { cluster, limits } = this.#state
+      const isBeginning = updated !== record && record.change === undefined
+      const lack =
+        isBeginning && describeLackOfRoom(cluster, record.namespace.id, limits.minFreeBytes)
+      if (lack) {
+        const fix = 'free space there, or enlarge its volume'
+        reject(caller, 'busy', `namespace ${name} cannot change its mode, because ${lack}; ${fix}`)
+        return
+      }
+      if (updated !== record) cluster.put({ type: 'namespace', id: name, value: updated })
       this.#replyWithList(name, caller)
     },
   }

@@ -103,6 +103,9 @@ export class RowConverter {
   #proposePage(conversion: Conversion): void {
     const { pending, size } = conversion
     const bytes = pending.reduce((sum, write) => sum + bytesOf(write), 0)
+    // The old rows stay until the switch, so the conversion could fill the disks completely. It
+    // goes on when an operator has made room.
+    if (this.#replica.raftPeer.admission.checkWrite(() => true) !== undefined) return
     // The namespace's clients wait for the conversion, so it is paced like their writes.
     if (this.#replica.pace(() => bytes) !== undefined) return
     const outcome = this.#replica.propose({

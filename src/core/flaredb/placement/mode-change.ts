@@ -4,8 +4,10 @@
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
+import type { NodeName } from '../../../base/ids.ts'
 import type { ModeProgress } from '../region/mode.ts'
-import type { NamespaceMode, OperatorStep, RegionDescriptor } from '../region/types.ts'
+import type { NamespaceId, NamespaceMode, OperatorStep, RegionDescriptor } from '../region/types.ts'
+import type { ClusterState } from './cluster-state.ts'
 import type { ModeChangeRecord, NamespaceRecord } from './records.ts'
 
 type ModeOperatorStep = Extract<OperatorStep, { readonly type: 'mode' }>
@@ -33,6 +35,27 @@ export function requestMode(record: NamespaceRecord, to: NamespaceMode): Namespa
   if (change.phase === 'convert')
     return 'its rows are already being converted; wait, then change it back'
   return withChange(record, { to: namespace.mode, epoch: change.epoch + 1, phase: 'unseal' })
+}
+
+/**
+ * Describes a store that lacks the room for a change of the namespace's mode, if there is one. The
+ * change writes every row again, and the old rows are freed only some time after that.
+ */
+export function describeLackOfRoom(
+  cluster: ClusterState,
+  namespace: NamespaceId,
+  minFreeBytes: number,
+): string | undefined {
+  const needed = new Map<NodeName, number>()
+  for (const { descriptor, bytes } of cluster.regions.inNamespace(namespace))
+    for (const { store } of descriptor.peers) needed.set(store, (needed.get(store) ?? 0) + bytes)
+  const mebibytes = (bytes: number) => `${Math.ceil(Math.max(0, bytes) / 2 ** 20)} MiB`
+  for (const [store, bytes] of needed) {
+    const roomBytes = (cluster.lastHeartbeat(store)?.load.freeBytes ?? Infinity) - minFreeBytes
+    if (bytes > Math.max(0, roomBytes))
+      return `store ${store} needs ${mebibytes(bytes)} for a second copy of its rows, but has ${mebibytes(roomBytes)} beyond limits.minFreeBytes`
+  }
+  return undefined
 }
 
 /** Returns a region's next step in the current phase. */
