@@ -153,7 +153,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: FlareDB has not collected old versions for two hours
-          description: Look for a region without a leader, with plasma flare regions.
+          description: Look for a region without a leader, with plasma flare region ls.
 
       - alert: PlasmaActorCollectionStalled
         expr: plasma_findings{cause="collection-stalled"} > 0

@@ -120,6 +120,7 @@ export class CertificateWatcher {
         node,
         `it keeps its old certificates: ${this.#refusal}`,
       )
+    if (trusted.length === 1) yield findingOf('one-ca', node, `it trusts only the CA ${trusted[0]}`)
     if (trusted.length < 2) return
     const uses = trusted.map((id) => `${id} (${connectionsByCa(id)} open connections)`).join(', ')
     const source = ca === '' ? 'another CA' : ca

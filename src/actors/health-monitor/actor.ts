@@ -20,6 +20,7 @@ import {
   type Handlers,
   type Timer,
 } from '../../runtime/index.ts'
+import { nodeKey } from '../../storage/keyspace.ts'
 import {
   type HealthMonitorProtocol,
   healthMonitorActor,
@@ -30,6 +31,9 @@ import {
 
 /** An older report is from a source that has restarted, or whose next report was lost. */
 const REPORT_VALID_MS = 2 * REPORT_INTERVAL_MS
+
+/** Deleting a row that never exists takes a sync, and leaves nothing behind. */
+const UNUSED_KEY = nodeKey('disk-check')
 
 interface Report extends Partial<ShardHealth> {
   readonly atMs: number
@@ -54,6 +58,10 @@ class HealthMonitor implements Actor<HealthMonitorProtocol> {
     'shard-health': ({ shard, health }) => this.#onReport(shard, health),
     findings: ({ source, findings }) => this.#onReport(source, { findings }),
     'get-health': (_, caller) => caller.replyNow(this.#health),
+    'check-disk': (_, caller) => {
+      this.#context.write([{ type: 'delete', key: UNUSED_KEY }])
+      caller.reply(undefined)
+    },
   }
 
   constructor(context: Context) {

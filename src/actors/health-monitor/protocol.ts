@@ -1,7 +1,7 @@
 /** Messages of the health monitor, of which each node has one. */
 
 import { nodeNameSchema } from '../../base/ids.ts'
-import { count, type Infer, list, oneOf, struct } from '../../base/schema.ts'
+import { count, type Infer, list, nothing, oneOf, struct } from '../../base/schema.ts'
 import { findings } from '../../core/health/findings.ts'
 import { impairments } from '../../core/health/fitness.ts'
 import { MAX_MEMBERS } from '../../core/membership/roster.ts'
@@ -36,6 +36,8 @@ export const healthMonitorProtocol = {
   findings: message({ source: oneOf('node', 'driver'), findings }, system),
   /** Other nodes may ask from cluster version 25 on. */
   'get-health': request({}, { ...system, reply: nodeHealth }),
+  /** Replies once a write has reached the disk. An idle node could not tell that its disk hangs. */
+  'check-disk': request({}, { ...system, reply: nothing }),
 }
 export type HealthMonitorProtocol = typeof healthMonitorProtocol
 

@@ -6,9 +6,9 @@
  * node whether it runs, and the leader of every group how far its followers are. It also asks every
  * node for its links and its findings.
  *
- * A voter is healthy only if it could acknowledge a write now. So it must have disk space, and
- * within a second it must have all that its leader had committed when first asked. A count of
- * entries could not tell that, because entries differ in size and links in speed.
+ * A voter is healthy only if it could acknowledge a write now. So its disk must work and have
+ * space, and within a second it must have all that its leader had committed when first asked. A
+ * count of entries could not tell that, because entries differ in size and links in speed.
  */
 
 import { memberOfGroup } from '../../actors/chainfire/group/protocol.ts'
@@ -18,7 +18,7 @@ import { membershipActor } from '../../actors/membership/protocol.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { VERSION_0_6 } from '../../base/versions.ts'
-import { type Finding, findingOf, mergeFindings } from '../../core/health/findings.ts'
+import { type Finding, findingOf, mergeAcrossNodes } from '../../core/health/findings.ts'
 import { peerOf } from '../../core/membership/group-plan.ts'
 import type { PeerLink } from '../../core/membership/indirect-links.ts'
 import { nodesOf, type Roster, replicasOf } from '../../core/membership/roster.ts'
@@ -117,6 +117,7 @@ class Survey {
   readonly #running = new Set<NodeName>()
   readonly #links = new Map<NodeName, readonly PeerLink[]>()
   readonly #fullDisks = new Set<NodeName>()
+  readonly #stalledDisks = new Set<NodeName>()
   readonly #withoutCode = new Set<string>()
   readonly #findings: Finding[] = []
   readonly #zones = new Map<string, string>()
@@ -147,7 +148,7 @@ class Survey {
       withLinks(quorum, onStores.has(quorum.name) ? system : undefined, links),
     )
     const zones = new Map([...this.#zones].filter(([node]) => nodes.includes(node as NodeName)))
-    const findings = mergeFindings([...this.#findings, ...this.#compareNodes(all, quorums)])
+    const findings = mergeAcrossNodes([...this.#findings, ...this.#compareNodes(all, quorums)])
     return { ...toleranceOf(quorums, zones), nodes, quorums, findings }
   }
 
@@ -201,6 +202,9 @@ class Survey {
     this.#findings.push(...result.value.findings)
     if (result.value.impairments.includes('disk-full')) this.#fullDisks.add(node)
     if (result.value.impairments.includes('no-code')) this.#withoutCode.add(node)
+    const { external } = this.#deps
+    const written = await askAsync(external, actor, { kind: 'check-disk' }, SURVEY_TIMEOUT_MS)
+    if (!written.ok) this.#stalledDisks.add(node)
   }
 
   /**
@@ -267,6 +271,7 @@ class Survey {
     const running = [...matches.keys()].filter((node) => this.#running.has(node)).sort()
     const sick = running.flatMap((node): SickVoter[] => {
       if (this.#fullDisks.has(node)) return [{ node, reason: 'disk-full' }]
+      if (this.#stalledDisks.has(node)) return [{ node, reason: 'disk-stalled' }]
       return laggards.includes(node) ? [{ node, reason: 'behind' }] : []
     })
     const healthy = running.filter((node) => !sick.some((each) => each.node === node))

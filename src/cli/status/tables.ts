@@ -1,7 +1,7 @@
 /** Formats status reports as tables. */
 
 import colors from 'picocolors'
-import { type Finding, mergeFindings } from '../../core/health/findings.ts'
+import { type Finding, mergeAcrossNodes } from '../../core/health/findings.ts'
 import { findingsInReports } from '../../node/telemetry/report-findings.ts'
 import type { GroupReport, ShardReport, StatusReport } from '../../node/telemetry/status-report.ts'
 import { describePath, formatRtt } from '../../node/telemetry/status-report.ts'
@@ -110,7 +110,7 @@ type Shown = Pick<Finding, 'severity' | 'subject' | 'text'> & { readonly fix?: s
 
 /** Returns what these nodes have found, together with the findings of a survey. */
 export const findingsOf = (statuses: readonly StatusResult[], surveyed: readonly Finding[] = []) =>
-  mergeFindings([
+  mergeAcrossNodes([
     ...surveyed,
     ...statuses.flatMap(({ report }) =>
       report

@@ -58,10 +58,12 @@ export async function fetchTolerance(
       ? await fetchStatus<ToleranceReport>(target, '/tolerance', SURVEY_TIMEOUT_MS)
       : { report: undefined, failure: status.failure }
     if (report?.quorums.some(hasLeader)) {
-      const hasCutLink = report.findings?.some(
-        ({ cause, subject }) => cause === 'link-down' && subject === target.name,
+      // A node whose disk hangs gets no answer from its own actors, and so finds itself down.
+      const seesPartly = report.findings?.some(
+        ({ cause, subject }) =>
+          ['link-down', 'node-down'].includes(cause) && subject === status.report?.node,
       )
-      if (!hasCutLink) return { report }
+      if (!seesPartly) return { report }
       partial ??= report
     }
     best = { report: best.report ?? report, failure: best.failure ?? failure }

@@ -70,6 +70,11 @@ export const CAUSES = {
   'certificate-invalid': ['error', 'renew it with plasma cert renew, or at your CA'],
   'certificate-refused': ['warning', 'correct the files before the node restarts'],
   'several-cas': ['ok', ''],
+  'one-ca': ['ok', ''],
+  'different-cas': [
+    'warning',
+    'finish the replacement of the CA on every node; see docs/guides/certificates.md',
+  ],
   'backup-old': ['warning', "read the node's log for the reason"],
   'backup-failed': ['warning', 'the node tries again by itself'],
   'backup-not-deleted': [
@@ -107,4 +112,19 @@ export function mergeFindings(all: readonly Finding[]): Finding[] {
   return distinct.sort(
     (a, b) => RANKS[a.severity] - RANKS[b.severity] || (keyOf(a) < keyOf(b) ? -1 : 1),
   )
+}
+
+/**
+ * Like `mergeFindings`, for the findings of several nodes. A node that trusts one CA cannot tell
+ * whether it has finished a replacement of the CA, or has missed it. So it always reports that CA,
+ * and this keeps the report only if the nodes differ.
+ */
+export function mergeAcrossNodes(all: readonly Finding[]): Finding[] {
+  const ofOneCa = mergeFindings(all).filter(({ cause }) => cause === 'one-ca')
+  if (new Set(ofOneCa.map(({ text }) => text)).size > 1) {
+    const text = 'the nodes trust different CAs, so each refuses some clients that another admits'
+    return mergeFindings([...all, findingOf('different-cas', 'certificates', text)])
+  }
+  const isReplacing = all.some(({ cause }) => cause === 'several-cas')
+  return mergeFindings(all.filter(({ cause }) => isReplacing || cause !== 'one-ca'))
 }

@@ -17,10 +17,14 @@ const MAX_SEARCHED_LOSSES = 3
 
 export interface SickVoter {
   readonly node: string
-  readonly reason: 'behind' | 'disk-full'
+  readonly reason: 'behind' | 'disk-full' | 'disk-stalled'
 }
 
-const SICKNESSES = { behind: 'is still catching up', 'disk-full': 'is short of disk space' }
+const SICKNESSES = {
+  behind: 'is still catching up',
+  'disk-full': 'is short of disk space',
+  'disk-stalled': 'cannot write to its disk',
+}
 
 /** The voters of one Raft group. */
 export interface Quorum {

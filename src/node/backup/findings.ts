@@ -25,8 +25,9 @@ export function clusterFinding(record: BackupsRecord, clusterId: string, nowMs: 
     ? `the last good backup is ${describeAge(nowMs - last.startedMs)}, and was taken by ${last.node}`
     : 'there is no good backup yet'
   // A time in the future is from a clock that was wrong, and says nothing about the present.
-  return isOverdue(Math.abs(nowMs - (last?.startedMs ?? sinceMs)), intervalMs)
-    ? findingOf('backup-old', SUBJECT, text, RESUME)
+  const ageMs = nowMs - (last?.startedMs ?? sinceMs)
+  return isOverdue(Math.abs(ageMs), intervalMs)
+    ? findingOf('backup-old', SUBJECT, text, ageMs < 0 ? "correct the nodes' clocks" : RESUME)
     : findingOf('backup', SUBJECT, text)
 }
 

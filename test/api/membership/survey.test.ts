@@ -62,6 +62,15 @@ it('counts a node only while it runs, without waiting for its heartbeats to be m
   assert.deepEqual(summaryOf(await survey(cluster, n1)), withVoters('n1 n2 n3'))
 })
 
+it('does not count a voter whose disk hangs, even in an idle cluster', async () => {
+  const [cluster] = await startCluster()
+  const leader = await cluster.leader()
+  const follower = cluster.names.find((name) => name !== leader) as NodeName
+  cluster.stallDisk(follower)
+  const { quorums, spareNodes } = await survey(cluster, leader, false)
+  assert.deepEqual([quorums[0]?.healthy.includes(follower), spareNodes], [false, 0])
+})
+
 it('reports every group as unavailable when the majority is down', async () => {
   const [cluster, n1, n2, n3] = await startCluster()
   cluster.crash(n2)

@@ -1065,6 +1065,7 @@
     (error): never
 (actor node-health-monitor):
   (placement): key system
+  (request check-disk): { (body): {}, (reply): nothing, (error): never }
   (message findings):
     source: { (one of): { node: 0, driver: 1 } }
     findings:
@@ -6193,6 +6194,7 @@
             from: bytes 16384
             limit: count
             excess: { (added): { rows: count, bytes: count } }
+            shortfall: { (added): { rows: count, bytes: count } }
       timestamp: { (optional): id }
       wait: { (optional): { priority: { (optional): id }, waitMs: count } }
     (reply):

@@ -63,6 +63,9 @@ export class GcSafePoint {
 
   stop(): void {
     for (const { caller } of this.#pending.splice(0)) rejectNotLeader(caller)
+    // An alert takes the highest value of all nodes, so a former leader's must not remain.
+    for (const name of ['age_ms', 'silent'])
+      this.#state.context.meter.gauge(`plasma_placement_safe_point_${name}`, 0)
   }
 
   #fetchTimestamp(): void {

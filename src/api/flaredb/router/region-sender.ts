@@ -242,7 +242,7 @@ export class RegionSender {
       case 'no-space':
         return failed(
           'no-space',
-          `the disks of most replicas of a region on ${node} are full; plasma status names them; free space there, or add a node`,
+          `most replicas of a region on ${node} have a full disk or are down; plasma status names them; free space there, start those that are down, or add a node`,
         )
       case 'quota':
         return failed(
