@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { handOverLeadership } from '../actors/failure-detector/hand-over.ts'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import type { BackupDeps } from '../api/backup/source.ts'
@@ -27,7 +28,7 @@ import { shareLinks } from './cluster/link-channel.ts'
 import { NodeLinks } from './cluster/links.ts'
 import { type JoinOptions, NodeMembership } from './cluster/membership.ts'
 import { shareRoster } from './cluster/roster-channel.ts'
-import { localAddress } from './config/addresses.ts'
+import { isLoopback, localAddress } from './config/addresses.ts'
 import { advertisedHosts } from './config/certificate-problems.ts'
 import { type NodeConfig, serviceListenersOf } from './config/format.ts'
 import { sizingOf } from './config/sizing.ts'
@@ -70,6 +71,8 @@ export interface StartOptions extends JoinOptions, Pick<StartingNode, 'locate' |
 export interface Embedding {
   /** An abort makes the start fail with its reason, if the start is not complete. */
   readonly signal: AbortSignal
+  /** True if the library has made up the cluster's secret, so that no older cluster has it. */
+  readonly hasMadeSecret: boolean
   /** Is called once the data directory is locked. */
   onLocked(): void
   /** The node must stop. This is called instead of ending the process, and maybe several times. */
@@ -192,7 +195,8 @@ async function startParts(
     await unlessAborted(nodeLinks.joined, embedding?.signal)
   // A sole member waits for no peer, so this is its last chance to detect that it is in the wrong
   // cluster.
-  if (membership.admission.isSoleMember) await links.probed
+  if (membership.admission.isSoleMember)
+    await Promise.all([links.probed, waitForFormerPeers(membership, embedding)])
   embedding?.signal.throwIfAborted()
   const rosterAccess = shareRoster(spec, membership, cleanup)
   const linkAccess = shareLinks(spec, links, cleanup)
@@ -320,6 +324,23 @@ async function startParts(
       log.info({}, 'stopped')
     },
   }
+}
+
+/** The members of a cluster call a peer that is down at least this often. */
+const REDIAL_MS = 4000
+
+/**
+ * The config of a cluster's first node still describes a cluster of one after others have joined.
+ * If that node has lost its disk, it would begin a new cluster, and acknowledge writes that the
+ * real one never gets. So it first gives the others time to call it, which makes it exit.
+ */
+async function waitForFormerPeers(
+  { roster, config, directory }: NodeMembership,
+  embedding: Embedding | undefined,
+): Promise<void> {
+  const isNew = roster === undefined && directory.identity.restore === undefined
+  if (isNew && !isLoopback(config.links.host) && !embedding?.hasMadeSecret)
+    await unlessAborted(sleep(REDIAL_MS), embedding?.signal)
 }
 
 async function unlessAborted(

@@ -7,7 +7,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { recoverNode, restoreNode, restoreTables, startNode } from 'plasma-cluster/runtime'
+import {
+  type RuntimeNode,
+  recoverNode,
+  restoreNode,
+  restoreTables,
+  startNode,
+} from 'plasma-cluster/runtime'
 import { gossip } from '../../examples/runtime/gossip.ts'
 import { list } from '../../examples/shared-list/list.ts'
 import { until } from '../support/cluster.ts'
@@ -78,6 +84,59 @@ it('refuses a replaced machine, and lets one with an empty disk return', async (
   await awaitMembers(a, 'a,b,d')
   await a.stop()
   assert.deepEqual(await itemsOn(d), ['milk'])
+})
+
+it('calls a node that has lost its disk active only once it has its data again', async (t) => {
+  const nodes = new RuntimeNodes(t)
+  const names = ['a', 'b', 'c']
+  const bootstrap: string[] = []
+  for (const name of names)
+    bootstrap.push(`127.0.0.1:${(await nodes.optionsOf(name)).config.links.port}`)
+  const cluster = { name: 'fixed', secret: 'only-for-this-test', nodes: names }
+  const start = async (name: string) => {
+    const { links } = (await nodes.optionsOf(name)).config
+    return nodes.start(name, { config: { cluster, links: { ...links, bootstrap } } })
+  }
+  const running = await Promise.all(names.map(start))
+  await addItem(running[0] as RuntimeNode, 'milk')
+
+  for (const [i, name] of names.entries()) {
+    await running[i]?.stop()
+    rmSync(join(nodes.directory, name), { recursive: true })
+    running[i] = await start(name)
+    for await (const members of running[i].watchMembers())
+      if (members.every(({ state, isConnected }) => state === 'active' && isConnected)) break
+  }
+  assert.deepEqual(await itemsOn(running[0] as RuntimeNode), ['milk'])
+})
+
+it('does not let a founder that has lost its disk begin a new cluster', async (t) => {
+  const nodes = new RuntimeNodes(t)
+  const links = { ...(await nodes.optionsOf('a')).config.links, host: '0.0.0.0' }
+  const config = { cluster: { name: 'grown', secret: 'only-for-this-test', nodes: ['a'] }, links }
+  const founder = await nodes.start('a', { config })
+  const addresses = [`127.0.0.1:${links.port}`]
+  const ofFriend = { links: { ...(await nodes.optionsOf('b')).config.links, host: '0.0.0.0' } }
+  const ticket = await founder.invite({ addresses })
+  await awaitMembers(await nodes.start('b', { ticket, config: ofFriend }), 'a,b')
+  await founder.stop()
+  rmSync(join(nodes.directory, 'a'), { recursive: true })
+  // By then the other member calls at its longest interval.
+  await sleep(15_000)
+  await assert.rejects(nodes.start('a', { config }), /add a member to links\.bootstrap/)
+})
+
+it('goes on with a watch on another node soon after that node has restarted', async (t) => {
+  const nodes = new RuntimeNodes(t)
+  const [a, b] = await nodes.form('a', 'b', 'c')
+  const results = a.watch(list.at('b'), { kind: 'items' })[Symbol.asyncIterator]()
+  await results.next()
+  const next = results.next()
+  await b.stop()
+  await addItem(await nodes.start('b'), 'milk')
+  // The request that the restart has lost would time out only after 21 s.
+  const first = await Promise.race([next, sleep(12_000, undefined, { ref: false })])
+  assert.equal(first?.value.length, 1)
 })
 
 it('runs plain actors without a majority, also after a restart', async (t) => {

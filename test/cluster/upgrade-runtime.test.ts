@@ -13,17 +13,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { it } from 'node:test'
-import { must } from '../../src/base/assert.ts'
 import { buildRelease, projectOf, unlessInHistory } from '../releases/build.ts'
 import { RELEASES } from '../releases/releases.ts'
 import type { Order } from '../releases/runtime-node.ts'
 import { settles } from '../releases/services.ts'
 import { freePorts } from '../support/ports.ts'
 
-const OLD = must(
-  RELEASES.find(({ release }) => release === '0.5.0'),
-  '0.5.0 is recorded',
-)
+const OLD =
+  RELEASES.find(({ release }) => release === '0.5.0') ?? assert.fail('the release is not listed')
 const NAMES = ['n1', 'n2', 'n3']
 const OWN_FILES = join(import.meta.dirname, '../releases')
 
@@ -37,7 +34,7 @@ class ProgramNode {
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
-    this.#ended = text(must(this.#child.stderr, 'the output is a pipe')).then((output) =>
+    this.#ended = text(this.#child.stderr ?? assert.fail('the output is no pipe')).then((output) =>
       Promise.reject(new Error(output)),
     )
     this.#ended.catch(() => {})

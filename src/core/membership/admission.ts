@@ -214,6 +214,16 @@ export class PeerAdmission {
     return peer && this.#hear(peer, !this.revoked().includes(from), next, nowMs)
   }
 
+  /**
+   * Whether the process that has this name, here or on a link, is not the roster's member of that
+   * name. That is so while a node that has lost its disk waits to take the member's place.
+   */
+  isRejoining(name: string): boolean {
+    const { self } = this.#options
+    const process = name === self.name ? self : this.#linked.get(name)
+    return process !== undefined && this.roster !== undefined && !isMember(this.roster, process)
+  }
+
   /** The linked peers that the roster no longer admits. */
   revoked(): string[] {
     const roster = this.roster

@@ -108,7 +108,10 @@ export class EmbeddedNode extends EventEmitter<{ change: [] }> {
         ...{ services, rejoin, updateSettings: false, version: versionOfPackage() },
         locate: (path) => merged.locate(path),
         variablesIn: (value) => merged.variablesIn(value),
-        embedding: { signal, onExit, withOwnAdvice, onLocked: () => this.settings.save() },
+        embedding: {
+          ...{ signal, onExit, withOwnAdvice, hasMadeSecret: !this.settings.namesSecret },
+          onLocked: () => this.settings.save(),
+        },
       },
     ).catch((error: unknown) => {
       if (!rejoin && Object(error).needsRejoin) return undefined

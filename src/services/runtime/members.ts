@@ -40,7 +40,7 @@ export function runningOf({ running, ending }: EmbeddedNode): RunningNode {
 
 /** Returns the members that this node knows, sorted by name. */
 export function membersOf({ running, latest }: EmbeddedNode): Member[] {
-  const { roster, config } = latest.membership
+  const { roster, config, admission } = latest.membership
   const initial = config.cluster.nodes.map(
     (name) => ({ name, role: 'voter', state: 'joining' }) as const,
   )
@@ -48,7 +48,8 @@ export function membersOf({ running, latest }: EmbeddedNode): Member[] {
     .flatMap(({ name, role, state }): Member[] => {
       if (state === 'added' || role === 'store') return []
       const isConnected = running?.shards.external.isConnected(name as never) ?? false
-      return [{ name, role, state, isConnected }]
+      // The roster still has the old member, but this node has none of that member's data.
+      return [{ name, role, state: admission.isRejoining(name) ? 'joining' : state, isConnected }]
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -141,6 +141,11 @@ export class Settings {
     }
   }
 
+  /** Whether the program has supplied the cluster's secret, in a file or in its object. */
+  get namesSecret(): boolean {
+    return this.file !== undefined || valueAt(this.given, 'cluster.secret') !== undefined
+  }
+
   /**
    * Chooses what an object leaves out, as for a new cluster of one. `first` has values that the
    * caller knows better. It changes nothing for a config file, and keeps what was chosen before.

@@ -37,6 +37,8 @@ export function watchQuery(
   // If this node itself is removed, it stops, and `stopped` gives the reason.
   const isMember = () => ref.node === embedded.latest.spec.tree.node || names().includes(ref.node)
 
+  const isLinked = () => embedded.running?.shards.external.isConnected(ref.node) === true
+
   async function* results(): AsyncGenerator<unknown> {
     const signal = AbortSignal.any([embedded.ending.signal, options.signal ?? []].flat())
     let last: { readonly index: number; readonly reply: Bytes } | undefined
@@ -51,11 +53,12 @@ export function watchQuery(
         query: kind,
         fields: fields.bytes,
       } as const
-      // A removed node does not answer, so the request would wait for its whole timeout.
-      const removed = new AbortController()
-      const onChange = () => isMember() || removed.abort()
+      // A node that is removed or has restarted does not answer, so the request would wait for its
+      // whole timeout.
+      const lost = new AbortController()
+      const onChange = () => (isMember() && isLinked()) || lost.abort()
       embedded.on('change', onChange)
-      const ended = AbortSignal.any([signal, removed.signal])
+      const ended = AbortSignal.any([signal, lost.signal])
       const result = await askUntilStopped(embedded, replica, request, WATCH_WAIT_MS + 1000, ended)
       embedded.off('change', onChange)
       if (result?.ok === false && result.reason === 'rejected' && result.error.reason === 'failed')
