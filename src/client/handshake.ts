@@ -28,7 +28,8 @@ export const contextOptionsOf = ({ ca, cert, key }: ClientTls) => ({
 export const hostOf = (endpoint: string): string =>
   endpoint.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
 
-export const NEEDS_TLS = "the port requires TLS; pass its CA's certificate with --cacert"
+export const NEEDS_TLS =
+  "the port requires TLS; pass its CA's certificate with --cacert, or in a program with the option tls"
 export const NOTHING_LISTENS = 'nothing listens on the port'
 const NOT_TLS = 'the port does not use TLS; leave out https://, --cacert, --cert and --key'
 const NOT_GRPC = 'the port does not serve gRPC; use the client port, by default 2379'
@@ -91,7 +92,7 @@ export function describeTlsError(
     return `the server certificate is for another name (${reason}); connect by a name that it lists, or reissue it`
   }
   if (!/CERT|SIGNATURE/.test(code)) return undefined
-  return `the server certificate is not trusted (${code}); pass its CA's certificate with --cacert`
+  return `the server certificate is not trusted (${code}); pass its CA's certificate with --cacert, or in a program with the option tls`
 }
 
 function clientCertificateProblem({ cert }: ClientTls = {}): string {

@@ -1,6 +1,5 @@
 /** Writes the files that `plasma init` and `plasma cert` create. */
 
-import { randomBytes } from 'node:crypto'
 import {
   closeSync,
   existsSync,
@@ -60,9 +59,11 @@ function makeDirectoryFor(owner: Owner | undefined, path: string): void {
  * been planted there.
  */
 export function replaceFile(path: string, text: string): void {
-  const draft = `${path}.${randomBytes(4).toString('hex')}`
+  const draft = `${path}.draft`
   let descriptor: number | undefined
   try {
+    // A command that was killed may have left its draft, which can be a private key.
+    rmSync(draft, { force: true })
     const { mode, uid, gid } = statSync(path)
     descriptor = openSync(draft, 'wx')
     if (process.getuid?.() === 0) fchownSync(descriptor, uid, gid)
