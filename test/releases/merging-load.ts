@@ -95,7 +95,8 @@ export class MergingLoad {
   async #splitAndMerge(): Promise<void> {
     const { admin } = this.#db
     const step = async (): Promise<void> => {
-      const [first, second] = await collect(admin.regions(NAMESPACE))
+      const regions = await collect(admin.regions(NAMESPACE))
+      const [first, second] = regions.sort((a, b) => Buffer.compare(a.startKey, b.startKey))
       if (first === undefined) return
       if (second === undefined) return admin.split(first.id, PREFIXES.slice(1))
       await admin.merge(first.id, second.id)
