@@ -150,7 +150,7 @@ function checkScope(rule: Binding | Guardrail, records: RecordSource): void {
     'needs a kind and an id',
   )
   if (!isRestriction(rule)) return
-  // A stored restriction stays editable, whoever owns its resource by now.
+  // A stored restriction stays editable, even if its resource now has another owner.
   const stored = records.get('kind' in rule ? 'guardrail' : 'binding', id)
   const old = stored && isRestriction(stored) ? stored.scope.resource : undefined
   if (old?.kind !== resource.kind || old.id !== resource.id)
