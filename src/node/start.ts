@@ -326,7 +326,10 @@ async function startParts(
   }
 }
 
-/** The members of a cluster call a peer that is down at least this often. */
+/**
+ * The members of a cluster call a peer that is down at least this often. It must exceed the timeout
+ * of a dial plus the longest backoff in `src/net/swarm/contacts.ts`.
+ */
 const REDIAL_MS = 4000
 
 /**

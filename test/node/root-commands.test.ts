@@ -15,6 +15,7 @@ import { restoreBackup } from '../../src/node/restore/restore.ts'
 import { format } from '../support/services.ts'
 
 const USER = 4321
+const skip = process.geteuid?.() !== 0 && process.env.CI !== 'true' && 'needs root'
 
 /** Creates a node's config and certificates in a directory of `USER`. */
 async function setUp(t: TestContext) {
@@ -37,7 +38,7 @@ async function setUp(t: TestContext) {
   return { home, cert, filesOfRoot }
 }
 
-describe("in another user's directory", { skip: process.geteuid?.() !== 0 && 'needs root' }, () => {
+describe("in another user's directory", { skip }, () => {
   it("root gives away a node's files, and keeps the keys that the node must not read", async (t) => {
     const { home, cert, filesOfRoot } = await setUp(t)
     await cert('node', 'n2')

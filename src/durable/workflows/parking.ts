@@ -18,6 +18,7 @@ import { hasProperties, shorten } from './values.ts'
 export const MAX_MESSAGE_LENGTH = 1000
 /** A parked run is tried again after this share of the time that it has waited. */
 export const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+/** Like `RETRY`, for an effect that has lost its workers. */
 const LOST_WORKERS = { share: 2, minMs: 120_000, maxMs: 86_400_000 }
 
 const REVIEW_MS_PER_FAULT = 10

@@ -48,7 +48,7 @@ export function membersOf({ running, latest }: EmbeddedNode): Member[] {
     .flatMap(({ name, role, state }): Member[] => {
       if (state === 'added' || role === 'store') return []
       const isConnected = running?.shards.external.isConnected(name as never) ?? false
-      // The roster still has the old member, but this node has none of that member's data.
+      // The roster still has the old member, but the process with its name has none of its data.
       return [{ name, role, state: admission.isRejoining(name) ? 'joining' : state, isConnected }]
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1))

@@ -5,8 +5,9 @@ import { it } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/names.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { driverActor } from '../../../src/actors/flaredb/placement-driver/protocol.ts'
+import { healthMonitorActor } from '../../../src/actors/health-monitor/protocol.ts'
 import { surveyCluster, type ToleranceReport } from '../../../src/api/membership/survey.ts'
-import type { NodeName } from '../../../src/base/ids.ts'
+import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { keyOf } from '../../../src/core/health/findings.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { InlineCluster } from '../../support/inline-cluster.ts'
@@ -69,6 +70,31 @@ it('does not count a voter whose disk hangs, even in an idle cluster', async () 
   cluster.stallDisk(follower)
   const { quorums, spareNodes } = await survey(cluster, leader, false)
   assert.deepEqual([quorums[0]?.healthy.includes(follower), spareNodes], [false, 0])
+})
+
+it("a node's health monitor answers while the disk hangs, but not the check of that disk", async () => {
+  const [cluster, n1, n2] = await startCluster()
+  const answers = async (kind: 'get-health' | 'check-disk') => {
+    const monitor = healthMonitorActor.ref(n2, '')
+    return (await cluster.resolve(askAsync(cluster.node(n1).external(1), monitor, { kind }, 2000)))
+      .ok
+  }
+  assert.ok(await answers('check-disk'))
+  cluster.stallDisk(n2)
+  assert.deepEqual([await answers('get-health'), await answers('check-disk')], [true, false])
+})
+
+it('does not count a voter that answers everything but the check of its disk', async (t) => {
+  const [cluster, n1, n2] = await startCluster()
+  const external = cluster.node(n1).external(1)
+  const ask = external.ask.bind(external)
+  const askOrLose: typeof ask = (to, request, ...rest) => {
+    const isLost = request.kind === 'check-disk' && to.node === n2
+    return ask(isLost ? { ...to, node: nodeName('absent') } : to, request, ...rest)
+  }
+  t.mock.method(external, 'ask', askOrLose)
+  const { quorums } = await survey(cluster, n1, false)
+  assert.deepEqual(quorums[0]?.sick, [{ node: n2, reason: 'disk-stalled' }])
 })
 
 it('reports every group as unavailable when the majority is down', async () => {

@@ -52,7 +52,9 @@ export class WriteLimits {
   }
 }
 
-/** Names the party that can make further such principals: an issuer, an org, or else nobody. */
+/**
+ * Names the issuer or org that can create further such principals, or else the principal itself.
+ */
 function tenantOf(principal: PrincipalRef): string {
   const { kind, id } = principal
   if (kind === 'federated') return `issuer/${id.slice(0, id.indexOf('#'))}`

@@ -453,7 +453,7 @@ const commandFields = union('op', {
     limit: count,
     /** By how much the region's size is too high. */
     excess: added(size),
-    /** By how much it is too low. This needs the cluster version of 0.6. */
+    /** By how much the region's size is too low. This needs the cluster version of 0.6. */
     shortfall: added(size),
   }),
 })

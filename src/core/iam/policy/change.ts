@@ -116,8 +116,8 @@ function applyOperation(
 }
 
 /**
- * A full org must not keep anybody from disabling an account, or the system's administrators from
- * restricting that org.
+ * An org that has reached its quota must still be able to disable an account, and the system's
+ * administrators must still be able to restrict that org.
  */
 function mayExceedQuota(operation: Operation, guard: EscalationGuard | undefined): boolean {
   if (guard === undefined || operation.type === 'delete') return true
