@@ -52,7 +52,7 @@ export interface NodeShardsOptions extends ShardLayout {
    * The restart policy of worker shards. The default allows a system thread 5 crashes per minute.
    */
   readonly restart?: RestartPolicy
-  /** A worker that does not respond for this long is logged. */
+  /** A worker that does not respond for this long is logged. It is later replaced. */
   readonly watchdogMs?: number
   /** Required by `replaceUserThreads`, which starts them. */
   readonly users?: UserShardDeps

@@ -1,9 +1,10 @@
 /**
  * Supervises one worker shard. A crashed thread is replaced with exponential backoff, and its
- * actors recover from disk. A thread that is unresponsive is only logged, and too many crashes stop
- * the node.
+ * actors recover from disk. Too many crashes stop the node. A thread that is unresponsive is first
+ * logged, and later terminated, which counts as a crash.
  */
 
+import { url as debuggerUrl } from 'node:inspector'
 import type { Log } from '../../base/ports.ts'
 import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../cell.ts'
@@ -13,6 +14,11 @@ import { type NewTask, WorkerHandle } from './worker-handle.ts'
 
 /** A thread that takes longer than this to stop is terminated. */
 const STOP_MS = 10_000
+/**
+ * A thread that is silent for this many times `watchdogMs` is terminated. That is a minute by
+ * default, which no turn takes even on an overloaded machine.
+ */
+const WATCHDOGS_UNTIL_REPLACED = 12
 
 interface ShardSupervisorOptions {
   readonly shard: number
@@ -131,6 +137,7 @@ export class ShardSupervisor {
     const { shard, log, watchdogMs } = this.#options
     const checkMs = watchdogMs / 5
     let wasHung = false
+    this.#silentMs = 0
     return setInterval(() => {
       // Loading the module can be slow.
       if (!worker.isReady) return
@@ -140,6 +147,9 @@ export class ShardSupervisor {
       if (!isHung && wasHung) log.info({ shard }, 'shard is responsive again')
       wasHung = isHung
       this.#silentMs += checkMs
+      // With a debugger, the thread may only be waiting at a breakpoint.
+      if (silentMs >= WATCHDOGS_UNTIL_REPLACED * watchdogMs && debuggerUrl() === undefined)
+        worker.terminate(`it has not responded for ${Math.round(silentMs / 1000)} s`)
     }, checkMs).unref()
   }
 }

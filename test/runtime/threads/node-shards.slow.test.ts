@@ -262,6 +262,19 @@ test('a hung worker is logged, and so is its recovery', async () => {
   assert.deepEqual(lines.slice(0, 2), ['shard is unresponsive', 'shard is responsive again'])
 })
 
+test('a worker that never answers again is replaced, and its actors keep their state', async () => {
+  const node = await start({ watchdogMs: 250 })
+  assert.equal(await addTo(node, keyOn(1), 1), 1)
+  assert.deepEqual(await node.request(1, 'hang', 3_600_000), {
+    ok: false,
+    reason: 'the shard ended',
+  })
+  while (!(await node.request(1, 'inspect')).ok) await sleep(10)
+  assert.equal(await addTo(node, keyOn(1), 1), 2)
+  assert.equal(node.crashes, 1)
+  assert.deepEqual(fatalErrors, [])
+})
+
 test('a node stops although one of its workers never answers', async () => {
   const node = await start()
   const hang = node.request(1, 'hang', 3_600_000)
