@@ -3,7 +3,6 @@
 import { once } from 'node:events'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { handOverLeadership } from '../actors/failure-detector/hand-over.ts'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import type { BackupDeps } from '../api/backup/source.ts'
@@ -24,11 +23,12 @@ import { backupDeps, NodeBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
 import { MEMBERS, membershipDeps } from './client-server.ts'
 import { ClientUrlStore } from './cluster/client-urls.ts'
+import { waitForFormerPeers, warnOfOutgrownConfig } from './cluster/first-node.ts'
 import { shareLinks } from './cluster/link-channel.ts'
 import { NodeLinks } from './cluster/links.ts'
 import { type JoinOptions, NodeMembership } from './cluster/membership.ts'
 import { shareRoster } from './cluster/roster-channel.ts'
-import { isLoopback, localAddress } from './config/addresses.ts'
+import { localAddress } from './config/addresses.ts'
 import { advertisedHosts } from './config/certificate-problems.ts'
 import { type NodeConfig, serviceListenersOf } from './config/format.ts'
 import { sizingOf } from './config/sizing.ts'
@@ -195,8 +195,11 @@ async function startParts(
     await unlessAborted(nodeLinks.joined, embedding?.signal)
   // A sole member waits for no peer, so this is its last chance to detect that it is in the wrong
   // cluster.
-  if (membership.admission.isSoleMember)
-    await Promise.all([links.probed, waitForFormerPeers(membership, embedding)])
+  const hasMadeSecret = embedding?.hasMadeSecret === true
+  if (membership.admission.isSoleMember) {
+    const called = waitForFormerPeers(membership, hasMadeSecret)
+    await Promise.all([links.probed, unlessAborted(called, embedding?.signal)])
+  }
   embedding?.signal.throwIfAborted()
   const rosterAccess = shareRoster(spec, membership, cleanup)
   const linkAccess = shareLinks(spec, links, cleanup)
@@ -309,6 +312,7 @@ async function startParts(
   })
   reportSettings(config, thread.meter)
   warnOfOtherRole(membership, log)
+  warnOfOutgrownConfig(file, membership, hasMadeSecret, log)
   announce(config, spec, links, thread.log)
   embedding?.signal.throwIfAborted()
   const parts = { config, spec, shards, links, ...telemetry }
@@ -324,26 +328,6 @@ async function startParts(
       log.info({}, 'stopped')
     },
   }
-}
-
-/**
- * The members of a cluster call a peer that is down at least this often. It must exceed the timeout
- * of a dial plus the longest backoff in `src/net/swarm/contacts.ts`.
- */
-const REDIAL_MS = 4000
-
-/**
- * The config of a cluster's first node still describes a cluster of one after others have joined.
- * If that node has lost its disk, it would begin a new cluster, and acknowledge writes that the
- * real one never gets. So it first gives the others time to call it, which makes it exit.
- */
-async function waitForFormerPeers(
-  { roster, config, directory }: NodeMembership,
-  embedding: Embedding | undefined,
-): Promise<void> {
-  const isNew = roster === undefined && directory.identity.restore === undefined
-  if (isNew && !isLoopback(config.links.host) && !embedding?.hasMadeSecret)
-    await unlessAborted(sleep(REDIAL_MS), embedding?.signal)
 }
 
 async function unlessAborted(

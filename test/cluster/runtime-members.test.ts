@@ -126,6 +126,25 @@ it('does not let a founder that has lost its disk begin a new cluster', async (t
   await assert.rejects(nodes.start('a', { config }), /add a member to links\.bootstrap/)
 })
 
+it('keeps a founder from beginning a new cluster while the others are down, once its config follows its advice', async (t) => {
+  const nodes = new RuntimeNodes(t)
+  const links = { ...(await nodes.optionsOf('a')).config.links, host: '0.0.0.0' }
+  const cluster = { name: 'grown', secret: 'only-for-this-test', nodes: ['a'] }
+  const founder = await nodes.start('a', { config: { cluster, links } })
+  const ticket = await founder.invite({ addresses: [`127.0.0.1:${links.port}`] })
+  const friend = await nodes.start('b', { ticket })
+  await awaitMembers(friend, 'a,b')
+  await addItem(founder, 'milk')
+  await founder.stop()
+
+  const config = { cluster: { ...cluster, nodes: [] }, links }
+  const corrected = await nodes.start('a', { config })
+  assert.deepEqual(await itemsOn(corrected), ['milk'])
+  await Promise.all([corrected.stop(), friend.stop()])
+  rmSync(join(nodes.directory, 'a'), { recursive: true })
+  await assert.rejects(nodes.start('a', { config }), /belongs to no cluster/)
+})
+
 it('goes on with a watch on another node soon after that node has restarted', async (t) => {
   const nodes = new RuntimeNodes(t)
   const [a, b] = await nodes.form('a', 'b', 'c')
