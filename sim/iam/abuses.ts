@@ -29,6 +29,9 @@ const SPREAD_US = 1_000_000
 export const MAX_KEYS = 100
 /** Keys that are created at the same moment can exceed the limit by a few. */
 const EXCESS_KEYS = 10
+/** The number of sessions that a federated principal can begin at once, through one thread. */
+const MAX_SESSIONS = 100
+const PARTNER = { ...issuerAt('https://partner.example.com'), id: 'partner' }
 
 const ORG = 'hostile'
 const PROJECT = `${ORG}/shop`
@@ -43,6 +46,8 @@ const [SUPERIOR, TENANT, APP] = [
 
 interface Scene {
   readonly random: RandomStream
+  /** When the scene began, in Unix milliseconds. */
+  readonly startMs: number
   /** The administrator of the system, whom no rule restricts. */
   readonly superior: Connection
   /** The administrator of the hostile org. */
@@ -104,9 +109,9 @@ export async function runAbuse(
     const report = (problem: string): void => void problems.push(problem)
     const delegate = (subjectToken: string) =>
       simulatedTokenExchange(host)({ client: CLIENT, secret: keys.tenant, subjectToken })
-    const scene = { random, superior, tenant, codeOf, expect, report, delegate }
-    const nowMs = EPOCH_MS + host.nowUs / 1000
-    await logInAfterRevocation(scene, connect(keys.superior, otherEndpoint), nowMs)
+    const startMs = EPOCH_MS + host.nowUs / 1000
+    const scene = { random, startMs, superior, tenant, codeOf, expect, report, delegate }
+    await logInAfterRevocation(scene, connect(keys.superior, otherEndpoint))
     await random.pick(ABUSES)(scene)
   }
   for (const { endpoints } of connections) endpoints.close()
@@ -165,13 +170,11 @@ async function setUp(root: Connection, codeOf: Scene['codeOf']) {
  * rarely brings these two calls so close together.
  */
 async function logInAfterRevocation(
-  { superior, codeOf, expect }: Scene,
+  { startMs, superior, codeOf, expect }: Scene,
   elsewhere: Connection,
-  nowMs: number,
 ): Promise<void> {
-  const issuer = { ...issuerAt('https://partner.example.com'), id: 'partner' }
-  const proof = { $case: 'outsideToken', value: idToken(issuer, 'ada', nowMs) } as const
-  await expect('OK', 'the registration of an issuer', () => superior.tokens.putIssuer(issuer))
+  const proof = { $case: 'outsideToken', value: idToken(PARTNER, 'ada', startMs) } as const
+  await expect('OK', 'the registration of an issuer', () => superior.tokens.putIssuer(PARTNER))
   // A poll can happen to fall between the two calls, but hardly in every round.
   for (let round = 0; round < 3; round++) {
     let token = ''
@@ -183,6 +186,32 @@ async function logInAfterRevocation(
       superior.tokens.whoAmI({ token }),
     )
   }
+}
+
+/**
+ * A program logs in for each of its requests. Every login must succeed, but it must soon stop
+ * storing sessions, and another user of the same issuer must still get one.
+ */
+async function floodLogins({ startMs, superior, codeOf, report }: Scene): Promise<void> {
+  async function getsSession(subject: string): Promise<boolean> {
+    const proof = { $case: 'outsideToken', value: idToken(PARTNER, subject, startMs) } as const
+    let refreshToken = ''
+    const code = await codeOf(async () => {
+      refreshToken = (await superior.tokens.issue({ proof, scope: '' })).refreshToken
+    })
+    if (code !== 'OK') report(`a login of ${subject} ended with ${code}`)
+    return refreshToken !== ''
+  }
+  let sessions = 0
+  const logIn = async (): Promise<void> => {
+    while (sessions < 2 * MAX_SESSIONS && (await getsSession('loop'))) sessions++
+  }
+  await Promise.all(times(10, logIn))
+  // A login whose reply was lost has counted too, and the limit grants one more each minute.
+  if (Math.abs(sessions - MAX_SESSIONS) > MAX_SESSIONS / 10)
+    report(`a principal got ${sessions} sessions at once, although its limit is ${MAX_SESSIONS}`)
+  if (!(await getsSession('bystander')))
+    report("one principal's logins have cost another its session")
 }
 
 /**
@@ -497,6 +526,7 @@ const ABUSES = [
   grantTooMuch,
   nameHugeSubject,
   fillAccount,
+  floodLogins,
   readThroughRanges,
   actForSuperior,
   leaseCostlyKeys,

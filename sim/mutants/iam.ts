@@ -325,6 +325,11 @@ export const IAM = [
     edit('api/iam/tokens/federation.ts', 'if (verified.ok && (await', 'if (false && (await'),
   ),
   mutant(
+    'sessions-without-limit',
+    'a principal that logs in again and again stops getting sessions',
+    edit('api/iam/tokens/service.ts', '!this.#deps.limits.admitSession(principal)', 'false'),
+  ),
+  mutant(
     'revoked-keys-fill-account',
     'an account that a thief has filled with keys gets a new one after a revocation',
     edit('api/iam/tokens/credentials.ts', '|| !this.#isRevoked(old))', '|| true)'),
