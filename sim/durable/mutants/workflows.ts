@@ -153,6 +153,11 @@ export const WORKFLOWS = [
     ),
   ),
   mutant(
+    'workflows-retry-loses-saved',
+    'a retried step that keeps its key keeps its saved values',
+    edit('durable/workflows/step-keys.ts', '? use.savedId : undefined', '? undefined : undefined'),
+  ),
+  mutant(
     'workflows-retry-keeps-every-key',
     'a retried step that was undone gets a new key',
     edit(
