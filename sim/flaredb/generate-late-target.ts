@@ -14,7 +14,13 @@
  */
 
 import { must } from '../../src/base/assert.ts'
-import { type Fault, nodeNames, type Schedule, type Step } from '../engine/faults/schedule.ts'
+import {
+  type Fault,
+  nodeNames,
+  PERSIST_POINTS,
+  type Schedule,
+  type Step,
+} from '../engine/faults/schedule.ts'
 import type { SimMark } from '../engine/marks.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 
@@ -70,6 +76,7 @@ export function withLateTarget(
       1,
       step(0, { kind: 'region', action: 'transfer', position: 'first', tries: TRIES }),
     ),
+    crashDuringInstall(random),
   ]
   const { until: _, ...workload } = schedule.workload
   return {
@@ -78,4 +85,14 @@ export function withLateTarget(
     timeline,
     workload: { ...workload, durationUs: upUs + 14 * SECOND },
   }
+}
+
+/**
+ * The new peer of the target is empty, so it installs its snapshot in place. After a crash, it must
+ * repeat that installation from wherever it has stopped.
+ */
+function crashDuringInstall(random: RandomStream): Step {
+  const point = random.pick(PERSIST_POINTS)
+  const crash: Fault = { kind: 'crash', node: 'trigger', point, restartUs: SECOND / 5 }
+  return after('region.installed-in-place', 1, step(random.between(0, 10_000), crash))
 }

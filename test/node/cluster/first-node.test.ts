@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { initialRoster, type Roster } from '../../../src/core/membership/roster.ts'
 import { warnOfOutgrownConfig } from '../../../src/node/cluster/first-node.ts'
-import type { NodeConfig } from '../../../src/node/config/format.ts'
+import { testConfig } from '../../support/node-spec.ts'
 
 const rosterOf = (names: readonly string[]): Roster =>
   initialRoster(
@@ -19,7 +19,11 @@ function countWarnings(
   { nodes = ['a'], host = '0.0.0.0', hasMadeSecret = false } = {},
 ): number[] {
   const [first = [], ...later] = rosters
-  const config = { node: 'a', cluster: { nodes }, links: { host } } as unknown as NodeConfig
+  const config = testConfig({
+    node: 'a',
+    cluster: { name: 'test', secret: 'a secret of this test', nodes },
+    links: { host, port: 0 },
+  })
   const listeners: ((roster: Roster) => void)[] = []
   const membership = {
     roster: rosterOf(first),
