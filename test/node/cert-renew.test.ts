@@ -13,6 +13,7 @@ import {
   mkdtempSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -110,4 +111,14 @@ test('distrust can be repeated, but refuses an unknown ID while there are two CA
   for (let i = 0; i < 2; i++) await distrust(certificateId(new X509Certificate(cert)))
   assert.equal(readFileSync(bundle, 'utf8'), before)
   assert.match(notice.mock.calls.at(-1)?.arguments[0], /has no CA with the ID/)
+})
+
+test('renew replaces the draft that a killed command has left, without writing through it', async (t) => {
+  const { returned, renew } = await setUp(t)
+  const [draft, target] = [join(returned, 'n1.crt.draft'), join(returned, 'target')]
+  writeFileSync(target, 'untouched')
+  symlinkSync(target, draft)
+  await renew('n1.crt')
+  assert.equal(existsSync(draft), false)
+  assert.equal(readFileSync(target, 'utf8'), 'untouched')
 })

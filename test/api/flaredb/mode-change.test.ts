@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { GROUP_LIMITS } from '../../../src/actors/options.ts'
 import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/async-router.ts'
+import { must } from '../../../src/base/assert.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { EventualOp } from '../../../src/core/flaredb/eventual/types.ts'
@@ -235,4 +236,24 @@ test('a change of the mode is refused while a store lacks the room for a second 
   store.stats = () => stats
   await world.cluster.world.advance(20_000)
   await world.changeMode('strong')
+})
+
+test('a conversion waits while the disks are full, and goes on when they have room', async () => {
+  const world = new ModeWorld()
+  await world.create('eventual')
+  await world.rawPut('k', 'v')
+  await world.startModeChange('strong')
+  const stores = world.nodes.map((node) => world.cluster.store(node))
+  const stats = stores.map((store) => store.stats())
+  const setFree = (freeBytes: number): void => {
+    for (const [i, store] of stores.entries())
+      store.stats = () => ({ ...must(stats[i]), freeBytes })
+  }
+  setFree(GROUP_LIMITS.minFreeBytes - 1)
+  await world.cluster.world.advance(20_000)
+  assert.match((await world.progress()) ?? '', /0 of 1 regions converted/)
+
+  setFree(100 * GROUP_LIMITS.minFreeBytes)
+  await world.changeMode('strong')
+  assert.deepEqual(await world.strongRead(['k']), ['v'])
 })
