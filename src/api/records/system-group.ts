@@ -40,7 +40,8 @@ export interface ReadSnapshot {
 
 const UNCONFIRMED_TIMEOUT_MS = 2000
 
-const UNREACHABLE = 'the IAM records are unavailable: a majority of the voters must be running'
+const UNREACHABLE =
+  "the cluster's records are unavailable: a majority of the voters must be running"
 const UNDETERMINED = 'the change may or may not have been applied: check before retrying'
 
 /** Runs `encode`. A value beyond the limits of the stored format makes the request invalid. */

@@ -35,6 +35,13 @@ const CHECK_MS = 1000
 /** Uploads count as abandoned once the record has not changed for this long. */
 const GARBAGE_MS = 600_000
 const RETRY_MS = 30_000
+/**
+ * How long a node tries to read the code of a new deployment. A node that has just restarted can be
+ * too busy for a few seconds, and its failure would refuse the whole deployment. The coordinator
+ * waits for 45 s.
+ */
+const READ_PATIENCE_MS = 20_000
+const REREAD_MS = 100
 /** How long loaded processes wait for the switch. */
 const STAGED_MS = 60_000
 /**
@@ -68,6 +75,19 @@ class Unavailable extends Error {}
 function unwrap<T>(outcome: Outcome<T>): T {
   if (outcome.ok) return outcome.value
   throw new Unavailable(outcome.problem.text)
+}
+
+/** Like `unwrap`, but repeats the read while the cluster's records are unavailable. */
+export async function readPatiently<T>(
+  read: () => Promise<Outcome<T>>,
+  patienceMs = READ_PATIENCE_MS,
+): Promise<T> {
+  const untilMs = performance.now() + patienceMs
+  for (; ; await pause(REREAD_MS, undefined, { ref: false })) {
+    const outcome = await read()
+    const mayHelp = !outcome.ok && outcome.problem.reason === 'unavailable'
+    if (!mayHelp || performance.now() >= untilMs) return unwrap(outcome)
+  }
 }
 
 export class DeploymentFollower {
@@ -170,7 +190,7 @@ export class DeploymentFollower {
         `effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run; try again later`,
       )
     if (!processes.hasSpace) throw new Error(NO_SPACE)
-    const record = unwrap(await this.#deps.store.read())
+    const record = await readPatiently(() => this.#deps.store.read())
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1
     this.#staged = { ...loaded, number, untilMs: performance.now() + STAGED_MS }
@@ -222,7 +242,7 @@ export class DeploymentFollower {
     const threads: ActorProcess[] = []
     const read = async (hash: string): Promise<Bundle> => ({
       hash,
-      bytes: unwrap(await store.bundle(record, hash)),
+      bytes: await readPatiently(() => store.bundle(record, hash)),
     })
     const load = async (code: DeployedCode): Promise<string> => {
       const all = await Promise.all(threads.map((process) => processes.load(process, code)))
