@@ -145,6 +145,7 @@ async function upgradeFrom(t: TestContext, previous: Release): Promise<void> {
   await cluster.kill(1)
   await Promise.all([startNode(cluster, 1), loadRows(10 * BATCHES_PER_RESTART)])
   await merging.progress()
+  await cluster.waitForCatchUp()
   await cluster.run(['deploy', actorFile('backlogs'), '--check', 'all'])
   await checkPlacement()
 

@@ -3,9 +3,9 @@
  * together take over an hour, so the gate runs three groups:
  *
  * 1. The *smoke tests*, always.
- * 2. One share of the *rotation*, which divides all other long tests into ten shares of about equal
- *    cost. The shares take turns as the history grows, so a test also runs when nobody changes what
- *    it covers.
+ * 2. One share of the *rotation*, which divides all other long tests into twelve shares of about
+ *    equal cost. The shares take turns as the history grows, so a test also runs when nobody
+ *    changes what it covers.
  * 3. The tests that cover recent changes, the most relevant first, until the budget is spent.
  *
  * The choice depends only on the Git history and on files in the repository, and never on a clock
@@ -42,7 +42,7 @@ export const RESERVED_FOR_CHANGES_SECONDS = 10 * 60
  */
 const CHANGED_MUTANTS_SECONDS = 90
 
-export const ROTATION_SHARES = 10
+export const ROTATION_SHARES = 12
 
 /**
  * The most that the gap between two commits adds to the working time. A longer gap is a pause, such

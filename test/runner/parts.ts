@@ -62,6 +62,8 @@ export const PARTS: readonly Part[] = [
   { name: 'cluster-a-d', pattern: `${TESTS}/cluster/**`, concurrency: 2, ...PROCESSES },
   { name: 'cluster-e-k', pattern: `${TESTS}/cluster/[e-k]*`, concurrency: 2, ...PROCESSES },
   { name: 'cluster-l-z', pattern: `${TESTS}/cluster/[l-z]*`, concurrency: 2, ...PROCESSES },
+  // In the full tier, this test loads 2 GB into six nodes, which takes as long as a whole part.
+  { name: 'upgrade', pattern: 'test/cluster/upgrade-zones.test.ts', concurrency: 1, ...PROCESSES },
   {
     name: 'quick-cluster',
     pattern: '**/*.quick.test.ts',

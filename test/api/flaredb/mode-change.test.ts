@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { GROUP_LIMITS } from '../../../src/actors/options.ts'
 import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/async-router.ts'
-import { must } from '../../../src/base/assert.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { EventualOp } from '../../../src/core/flaredb/eventual/types.ts'
@@ -247,7 +246,7 @@ test('a conversion waits while the disks are full, and goes on when they have ro
   const stats = stores.map((store) => store.stats())
   const setFree = (freeBytes: number): void => {
     for (const [i, store] of stores.entries())
-      store.stats = () => ({ ...must(stats[i]), freeBytes })
+      store.stats = () => ({ ...(stats[i] ?? assert.fail()), freeBytes })
   }
   setFree(GROUP_LIMITS.minFreeBytes - 1)
   await world.cluster.world.advance(20_000)

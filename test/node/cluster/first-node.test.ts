@@ -13,7 +13,9 @@ const rosterOf = (names: readonly string[]): Roster =>
     names.map((name) => ({ name, key: name })),
   )
 
-/** Returns the number of warnings after the start with the first roster, and after each further one. */
+/**
+ * Returns the number of warnings after the start with the first roster, and after each further one.
+ */
 function countWarnings(
   rosters: readonly (readonly string[])[],
   { nodes = ['a'], host = '0.0.0.0', hasMadeSecret = false } = {},
