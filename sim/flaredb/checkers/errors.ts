@@ -129,13 +129,14 @@ function mayBeInterrupted({ calls }: Context, call: FlareCall, slackUs = 1000): 
 }
 
 /**
- * A server may keep half of the time for sending its response, and its timers count whole
- * milliseconds.
+ * A server may keep half of the time for sending its response. It also gives up if the pause before
+ * its next attempt would pass its deadline, and those pauses double, so that can happen after half
+ * of the rest. Its timers count whole milliseconds.
  */
 const isAtDeadline = (
   { invokeUs, returnUs = Infinity, timeoutMs = 0 }: FlareCall,
   slackUs: number,
-): boolean => returnUs - invokeUs + slackUs >= timeoutMs * 400
+): boolean => returnUs - invokeUs + slackUs >= (timeoutMs * 1000) / 4
 
 /** A server does not begin to wait for a lock if so little time is left. */
 const LAST_LOCK_WAIT_US = 200_000
