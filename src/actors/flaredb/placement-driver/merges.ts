@@ -201,11 +201,14 @@ export class Merges {
     view: ClusterView,
   ): void {
     const { cluster, ids, context } = this.#state
-    const store = to && storeOf(cluster, to)
-    if (to !== undefined && store?.state !== 'up') {
-      this.#cancel(merge, `store ${to.store} accepts no replicas`)
+    const target = must(cluster.regions.get(merge.target), 'the merge target is known')
+    // Even a move that only removes a replica would make the source depend on such a store.
+    const closed = target.descriptor.peers.find((peer) => storeOf(cluster, peer)?.state !== 'up')
+    if (closed !== undefined) {
+      this.#cancel(merge, `store ${closed.store} accepts no replicas`)
       return
     }
+    const store = to && storeOf(cluster, to)
     const region = must(cluster.regions.get(merge.source), 'the merge source is known')
     const move = { to: store, remove: remove?.peer, reason: 'to the stores of the merge target' }
     beginMove(region, merge.rule, move, view, ids, context.wallMs)

@@ -10,6 +10,7 @@ import type { ClusterView } from '../../../core/flaredb/placement/cluster-view.t
 import { handicapOfStore } from '../../../core/flaredb/placement/heartbeats.ts'
 import { beginMerge } from '../../../core/flaredb/placement/merge.ts'
 import { beginMove, nextMoveStep, reasonToCancel } from '../../../core/flaredb/placement/move.ts'
+import type { MoveRecord } from '../../../core/flaredb/placement/records.ts'
 import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts'
 import { type Decision, decide } from '../../../core/flaredb/placement/rules.ts'
 import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
@@ -22,10 +23,18 @@ import type { Merges } from './merges.ts'
 /** A follower within this many entries of the leader counts as caught up. */
 const MAX_CAUGHT_UP_LAG = 100
 
+/**
+ * A move that is blocked for this long is cancelled. A region has one move at a time, so that move
+ * could otherwise hold up the very repair that it waits for, such as the drain of another store.
+ */
+const MAX_BLOCKED_MS = 10_000
+
 export class Scheduler {
   readonly #state: LeaderState
   readonly #merges: Merges
   readonly #steps: StepRunner
+  /** The moves whose last step was blocked whenever it was tried since that time. */
+  readonly #blocks = new WeakMap<MoveRecord, { reason: string; sinceMs: number }>()
   /** The regions that the current patrol has yet to check, in reverse order. */
   #unchecked: RegionId[] = []
 
@@ -57,13 +66,21 @@ export class Scheduler {
     const { cluster, context } = this.#state
     for (const move of cluster.moves.values()) {
       const { region, rule, reason } = move
-      const cause = reasonToCancel(move, cluster.regions.get(region), view, context.wallMs)
+      const cause =
+        reasonToCancel(move, cluster.regions.get(region), view, context.wallMs) ??
+        this.#lastingBlockOf(move)
       if (cause === undefined) this.#steps.run(region, (done) => this.#stepMove(region, done))
       else {
         context.log.warn({ region, rule, reason, cause }, 'replica move cancelled')
         cluster.put({ type: 'move', id: region, value: undefined })
       }
     }
+  }
+
+  #lastingBlockOf(move: MoveRecord): string | undefined {
+    const block = this.#blocks.get(move)
+    const isLasting = block && this.#state.context.nowMs - block.sinceMs > MAX_BLOCKED_MS
+    return isLasting ? block.reason : undefined
   }
 
   #startOperator(region: RegionInfo, { rule, operator }: Decision, view: ClusterView): void {
@@ -117,7 +134,10 @@ export class Scheduler {
       .map(({ peer }) => peer)
       .filter((peer) => mustHandOver(handicapOf(peer), handicapAt(leader)))
     const next = nextMoveStep(move, { descriptor, leader, joint, caughtUp, unfit })
-    if (next.step === 'wait') return undefined
+    if (next.step !== 'blocked') this.#blocks.delete(move)
+    else if (!this.#blocks.has(move))
+      this.#blocks.set(move, { reason: next.reason, sinceMs: context.nowMs })
+    if (next.step === 'wait' || next.step === 'blocked') return undefined
     if (next.step !== 'done') return next.operatorStep
     cluster.put({ type: 'move', id: region, value: undefined })
     context.mark('driver.moved')

@@ -36,7 +36,8 @@ export function beginMove(
 
 /**
  * Returns the reason to cancel a move, if there is one. A move whose new peer is already a voter is
- * always completed. The `stray-learners` rule removes the learner of a cancelled move.
+ * completed, unless its last step is blocked (see `MoveStep`). The `stray-learners` rule removes
+ * the learner of a cancelled move.
  */
 export function reasonToCancel(
   { add, remove, sinceMs }: MoveRecord,
@@ -97,6 +98,11 @@ export interface MoveStatus {
 export type MoveStep =
   | { readonly step: 'send'; readonly operatorStep: OperatorStep }
   | { readonly step: 'wait'; readonly reason: string }
+  /**
+   * Only the removal of the old peer is left, and the other replicas are in no state to do without
+   * it. Their repair may need another move, so the caller must not wait for long.
+   */
+  | { readonly step: 'blocked'; readonly reason: string }
   | { readonly step: 'done' }
 
 /**
@@ -123,7 +129,7 @@ export function nextMoveStep(move: MoveRecord, status: MoveStatus): MoveStep {
   const isCurrent = ({ peer, store }: RegionPeer) =>
     store === status.leader || status.caughtUp.includes(peer)
   if (move.add === undefined && isNeededForMajority(descriptor, move.remove, isCurrent))
-    return { step: 'wait', reason: 'the other voters would have no majority' }
+    return { step: 'blocked', reason: 'the other voters would have no majority' }
   if (demote.length > 0 && leaving?.store === status.leader) {
     return transferLeadership(status, promote, leaving.peer)
   }
@@ -147,7 +153,8 @@ function transferLeadership(
   if (to !== undefined) return send({ type: 'transfer', to })
   if (others.length === 0 && promote.length > 0)
     return send({ type: 'switch', promote, demote: [] })
-  return { step: 'wait', reason: 'no other voter is fit to lead, and has caught up' }
+  const step = promote.length > 0 ? 'wait' : 'blocked'
+  return { step, reason: 'no other voter is fit to lead, and has caught up' }
 }
 
 const send = (operatorStep: OperatorStep): MoveStep => ({ step: 'send', operatorStep })

@@ -257,6 +257,25 @@ test('a new driver completes a move that its predecessor started', async () => {
   }
 })
 
+test("the removal of a leader's replica is cancelled if no other voter becomes fit to lead", async () => {
+  const { cluster, driver } = setUp()
+  const { id } = await cluster.bootstrapByDriver()
+  await cluster.putAnywhere('a', '1')
+  const { leader = assert.fail() } = await driver.region(id)
+  for (const store of cluster.names
+    .filter((name) => name !== leader)
+    .map((n) => cluster.store(n))) {
+    const stats = store.stats()
+    store.stats = () => ({ ...stats, freeBytes: 1024 * 1024 })
+  }
+  await cluster.world.advance(15_000)
+  await driver.call(operator(id, { action: 'remove', from: leader }))
+  await cluster.world.advance(5000)
+  assert.equal(await driver.isSettled(), false)
+  await driver.until('the move is cancelled', () => driver.isSettled())
+  assert.equal((await driver.storesOf(id)).length, 3)
+})
+
 test('creating a namespace is atomic when the driver crashes', async () => {
   for (const crashAfterMs of [0, 1, 2, 5, 20]) {
     const { cluster, driver } = setUp()

@@ -78,7 +78,12 @@ const TABLE: readonly [keyof typeof moves, MoveStatus, object][] = [
   [
     'shrink',
     statusOf('1v 2v', { ...ledByN1, caughtUp: [] }),
-    { step: 'wait', reason: 'the other voters would have no majority' },
+    { step: 'blocked', reason: 'the other voters would have no majority' },
+  ],
+  [
+    'shrink',
+    statusOf('1v 2v', { ...ledByN1, unfit: [peerId(2)] }),
+    { step: 'blocked', reason: 'no other voter is fit to lead, and has caught up' },
   ],
   ['shrink', statusOf('1l 2v'), order({ type: 'remove', peer: 1 })],
   ['shrink', statusOf('2v'), { step: 'done' }],

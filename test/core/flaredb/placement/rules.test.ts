@@ -336,7 +336,7 @@ test('a removal that was planned before two replicas failed does not cost the ma
   const move = { region, rule: '', reason: '', add: undefined, remove: caughtUp[0], sinceMs: 0 }
   assert.equal(
     nextMoveStep(move, { descriptor, leader: names[0] as NodeName, joint: false, caughtUp }).step,
-    'wait',
+    'blocked',
   )
   for (const store of cluster.stores.values()) store.alive = store.name < 'n4'
   cluster.nowMs += 20_000
