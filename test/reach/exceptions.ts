@@ -67,19 +67,26 @@ const GAPS: readonly Exception[] = [
       'iam.v1.Iam{Audit,Authz,Credentials}/*:snapshot',
       'iam.v1.IamToken/{WhoAmI,RevokeToken}:snapshot',
       'flaredb.v1.KvRaw/RawGet:expire',
+      'flaredb.v1.Txn/{Get,Release}:{pace,unfit}',
       'flaredb.v1.Admin/{Merge,Move,Explain,Stores}:{expire,mode}',
+      'flaredb.v1.Admin/{Explain,Stores}:{pace,unfit}',
     ],
     reason:
       'These calls are rare and short, and no step aims them at these events. At most a few seeds bring them together, by chance.',
   },
   {
-    goals: ['flaredb.v1.KvRaw/*:recover', 'flaredb.v1.Txn/{Retry,Release}:recover'],
+    goals: [
+      'flaredb.v1.{KvRaw/*,KvCas/Delete}:recover',
+      'flaredb.v1.Txn/{Retry,Release,Scan}:recover',
+    ],
     reason:
-      'Few seeds have a forced recovery, and still fewer of them an eventual namespace, or a conflict at that moment.',
+      'Few seeds have a forced recovery, and still fewer of them an eventual namespace, a conflict, or one of these rarer calls at that moment.',
   },
   {
     goals: [
-      'flaredb.v1.Admin/CreateNamespace:{expire,evict,split,merge,mode,recover}',
+      'flaredb.v1.Admin/CreateNamespace:{expire,evict,split,merge,mode,drop,recover,pace}',
+      'flaredb.v1.Admin/UpdateNamespaceMode:{expire,merge,drop,pace}',
+      'flaredb.v1.Admin/LimitNamespace:recover',
       'flaredb.v1.Admin/DropNamespace:{expire,mode}',
       'flaredb.v1.Admin/{DropNamespace,UpdateNamespaceMode,Move}:{restore,recover}',
     ],
