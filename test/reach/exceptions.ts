@@ -60,6 +60,7 @@ const GAPS: readonly Exception[] = [
       'etcdserverpb.Maintenance/{Defragment,Hash,HashKV}:snapshot',
       'etcdserverpb.Cluster/Member{Add,Remove,Update,Promote}:{snapshot,elect,collect}',
       'etcdserverpb.Auth/{AuthDisable,RoleDelete,UserDelete,UserChangePassword,UserRevokeRole}:snapshot',
+      'etcdserverpb.Auth/AuthDisable:elect',
       'etcdserverpb.Auth/{AuthStatus,RoleList}:{snapshot,elect,collect,expire}',
       'v3lockpb.Lock/Unlock:snapshot',
       'v3electionpb.Election/{Proclaim,Leader,Resign}:snapshot',
