@@ -1,6 +1,6 @@
 schedule: 1
 name: workflows-retry-skips-child
-seed: 106
+seed: 107
 cluster: { shards: 2, user-threads: 2, flare: { split-size: 64MiB } }
 clocks:
   n1: { skew: 1.651s, drift: 381ppm }
