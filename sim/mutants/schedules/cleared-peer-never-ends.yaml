@@ -2,7 +2,7 @@
 # `throw` hits the older region, which is the source in half of the seeds.
 schedule: 1
 name: a merged source restarts without rows
-seed: 24
+seed: 36
 cluster: { nodes: 1, flare: { split-size: 64KiB } }
 workload: { clients: 0, keys: 2, duration: 5s }
 timeline:

@@ -1,6 +1,6 @@
 schedule: 1
 name: load-drop-does-not-wait
-seed: 1
+seed: 2
 cluster: { config: ../../health/clusters/leader-zone }
 workload: { duration: 8s, loaders: 4 }
 timeline:

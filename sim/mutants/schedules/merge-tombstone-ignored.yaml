@@ -4,7 +4,7 @@
 # the merges, so there are three. With a worker shard, the store's reply waits for the disk.
 schedule: 1
 name: a merged source restarts twice
-seed: 1
+seed: 2
 cluster: { shards: 1, flare: { split-size: 64KiB } }
 workload:
   clients: 2

@@ -1,7 +1,7 @@
 # Commits are late, so the source of the merge holds locks of transactions that are half committed.
 schedule: 1
 name: a region with locks is merged
-seed: 3
+seed: 14
 cluster: { flare: { split-size: 64KiB } }
 workload:
   clients: 12
