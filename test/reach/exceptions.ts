@@ -68,9 +68,9 @@ const GAPS: readonly Exception[] = [
       'iam.v1.Iam{Audit,Authz,Credentials}/*:snapshot',
       'iam.v1.IamToken/{WhoAmI,RevokeToken}:snapshot',
       'flaredb.v1.KvRaw/RawGet:expire',
-      'flaredb.v1.Txn/{Get,Release}:{pace,unfit}',
+      'flaredb.v1.Txn/{Get:pace,Release:unfit}',
       'flaredb.v1.Admin/{Merge,Move,Explain,Stores}:{expire,mode}',
-      'flaredb.v1.Admin/{Explain,Stores}:{pace,unfit}',
+      'flaredb.v1.Admin/{Explain,Stores}:unfit',
     ],
     reason:
       'These calls are rare and short, and no step aims them at these events. At most a few seeds bring them together, by chance.',

@@ -202,7 +202,7 @@ export class Merges {
   ): void {
     const { cluster, ids, context } = this.#state
     const target = must(cluster.regions.get(merge.target), 'the merge target is known')
-    // Even a move that only removes a replica would make the source depend on such a store.
+    // The source must not end up depending on a draining store, even by only losing a replica.
     const closed = target.descriptor.peers.find((peer) => storeOf(cluster, peer)?.state !== 'up')
     if (closed !== undefined) {
       this.#cancel(merge, `store ${closed.store} accepts no replicas`)

@@ -33,7 +33,7 @@ export class Scheduler {
   readonly #state: LeaderState
   readonly #merges: Merges
   readonly #steps: StepRunner
-  /** The moves whose last step was blocked whenever it was tried since that time. */
+  /** For each move that is blocked: why, and since when it has been blocked without a break. */
   readonly #blocks = new WeakMap<MoveRecord, { reason: string; sinceMs: number }>()
   /** The regions that the current patrol has yet to check, in reverse order. */
   #unchecked: RegionId[] = []
