@@ -120,6 +120,19 @@ export class Ledger {
     return { key, value: entry.value, version: entry.version, expiresMs: entry.expiresMs }
   }
 
+  /**
+   * Returns the timestamp whose state a snapshot at `at` shows of the key, if the snapshot was read
+   * by `readUs`. That is `at`, unless the namespace became eventual just after the read. A replica
+   * whose clock is behind the oracle can then give a later write a version below `at`. No client
+   * can tell, because a change of mode ends all earlier snapshots.
+   */
+  positionOfSnapshot(namespace: string, key: string, at: bigint, readUs: number): bigint {
+    const entry = this.entryAt(namespace, key, at)
+    return entry?.durableUs !== undefined && entry.durableUs > readUs
+      ? this.positionOfSnapshot(namespace, key, entry.at - 1n, readUs)
+      : at
+  }
+
   /** Returns the timestamp since which the key has had the state that it has at `at`. */
   unchangedSince(namespace: string, key: string, at: bigint): bigint {
     const entry = this.entryAt(namespace, key, at)

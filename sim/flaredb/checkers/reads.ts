@@ -272,19 +272,21 @@ class ReadChecker {
   }
 
   #checkAt(call: ReadCall, { rows }: ReadResult, keys: readonly string[], at: bigint): void {
+    const { ledger } = this.#context
     const { namespace, buffered, keysOnly } = call
-    if (!this.#context.ledger.isComplete(namespace, at, at)) return
+    if (!ledger.isComplete(namespace, at, at)) return
     const found = new Map(rows.map((row) => [row.key, row]))
     for (const key of keys) {
       const value = buffered?.get(key)
       const own = value === undefined ? undefined : { key, value, version: 0n, expiresMs: 0 }
-      const expected = buffered?.has(key) ? own : this.#context.ledger.rowAt(namespace, key, at)
+      const position = ledger.positionOfSnapshot(namespace, key, at, call.invokeUs)
+      const expected = buffered?.has(key) ? own : ledger.rowAt(namespace, key, position, at)
       if (!isShownAs(expected, found.get(key), keysOnly)) {
         const problem = `at ${at} found ${describeRow(found.get(key))} for ${quote(key)}, instead of ${describeRow(expected)}`
         this.#violations.push(finding('snapshot', call, problem, key))
         return
       }
-      if (!buffered?.has(key)) this.#sight(call, namespace, key, at)
+      if (!buffered?.has(key)) this.#sight(call, namespace, key, position)
     }
   }
 
@@ -343,9 +345,10 @@ class ReadChecker {
     const { namespace, range } = call
     const sum = resultOf(call)
     if (sum === undefined || !ledger.isComplete(namespace, sum.at, sum.at)) return
-    const rows = ledger
-      .keysIn(namespace, range)
-      .flatMap((key) => ledger.rowAt(namespace, key, sum.at) ?? [])
+    const rows = ledger.keysIn(namespace, range).flatMap((key) => {
+      const position = ledger.positionOfSnapshot(namespace, key, sum.at, call.returnUs as number)
+      return ledger.rowAt(namespace, key, position, sum.at) ?? []
+    })
     const bytes = rows.reduce((total, { key, value }) => total + key.length + value.length, 0)
     const content = rows.map(({ key, version }) => `${key} ${version}`).join()
     const report = (problem: string) =>
