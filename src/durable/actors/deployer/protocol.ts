@@ -8,6 +8,12 @@ import { report as attemptReport } from '../protocol.ts'
 
 export const MAX_ERROR_LENGTH = 2048
 
+/**
+ * Ends a node's error if the code is not at fault, so that the same deployment may succeed later.
+ * It is not a field of the report, because a coordinator of 0.5.0 could not decode one.
+ */
+export const TRY_LATER = '; try again later'
+
 export interface NodeReport {
   readonly error: string | undefined
   readonly manifest: string | undefined

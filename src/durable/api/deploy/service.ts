@@ -19,7 +19,7 @@ import { type NodeName, nodeName } from '../../../base/ids.ts'
 import { failure, type Outcome, type Problem, success } from '../../../core/access/outcome.ts'
 import { type Method, type StreamingCall, service } from '../../../rpc/grpc/service.ts'
 import { Status } from '../../../rpc/grpc/status.ts'
-import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
+import { deployerActor, type NodeReport, TRY_LATER } from '../../actors/deployer/protocol.ts'
 import {
   addDeployment,
   CHUNK_BYTES,
@@ -168,7 +168,10 @@ async function loadAndCommit(
 ): Promise<Outcome<Deployments>> {
   const reports = await askAll(deps, nodes, { kind: 'load', hash: next.hash }, call)
   const errors = [...reports].flatMap(([node, { error }]) => (error ? `${node}: ${error}` : []))
-  if (errors.length > 0) return failure('invalid', `nothing was changed\n${errors.join('\n')}`)
+  if (errors.length > 0) {
+    const reason = errors.every((error) => error.endsWith(TRY_LATER)) ? 'unavailable' : 'invalid'
+    return failure(reason, `nothing was changed\n${errors.join('\n')}`)
+  }
   const manifests = [...reports.values()].map(
     ({ manifest }) => manifest && withoutAdditions(manifest),
   )
@@ -232,7 +235,7 @@ export async function askAll(
     const result = await caller.askAsync(deployerActor.ref(node, ''), step, timeoutMs)
     if (result.ok) reports.set(node, result.value)
     else if (external.isConnected(node)) {
-      reports.set(node, { error: `no reply (${result.reason})`, manifest: undefined })
+      reports.set(node, { error: `no reply (${result.reason})${TRY_LATER}`, manifest: undefined })
     }
     const error = reports.get(node)?.error ?? ''
     const done = step.kind === 'load' ? 'loaded' : 'running'

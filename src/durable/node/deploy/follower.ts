@@ -16,6 +16,7 @@ import {
   deployerActor,
   MAX_ERROR_LENGTH,
   type NodeReport,
+  TRY_LATER,
 } from '../../actors/deployer/protocol.ts'
 import type { DeploymentStore } from '../../api/deploy/store.ts'
 import {
@@ -53,7 +54,7 @@ const WARM_MS = 1_800_000
 const MAX_RETIRED_PROCESSES = 16
 
 const NO_SPACE =
-  'effects of earlier deployments still run, and their processes take the memory that this one needs; try again later'
+  'effects of earlier deployments still run, and their processes take the memory that this one needs'
 
 export interface FollowerDeps {
   readonly spec: DurableSpec
@@ -70,6 +71,7 @@ interface Loaded {
   readonly threads: readonly ActorProcess[]
 }
 
+/** The node cannot do the step now, for a reason that has nothing to do with the code. */
 class Unavailable extends Error {}
 
 function unwrap<T>(outcome: Outcome<T>): T {
@@ -186,10 +188,8 @@ export class DeploymentFollower {
     this.#discardStaged()
     const { shards, processes } = this.#deps
     if (shards.retiredProcesses >= MAX_RETIRED_PROCESSES)
-      throw new Error(
-        `effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run; try again later`,
-      )
-    if (!processes.hasSpace) throw new Error(NO_SPACE)
+      throw new Unavailable(`effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run`)
+    if (!processes.hasSpace) throw new Unavailable(NO_SPACE)
     const record = await readPatiently(() => this.#deps.store.read())
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1
@@ -287,6 +287,8 @@ function discard(threads: readonly ActorProcess[]): void {
   for (const thread of threads) thread.kill()
 }
 
-const messageOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).slice(0, MAX_ERROR_LENGTH / 4) ||
-  'failed'
+function messageOf(error: unknown): string {
+  const text = error instanceof Error ? error.message : String(error)
+  const advice = error instanceof Unavailable ? TRY_LATER : ''
+  return `${text.slice(0, MAX_ERROR_LENGTH / 4) || 'failed'}${advice}`
+}
