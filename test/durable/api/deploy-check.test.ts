@@ -1,11 +1,11 @@
-/** The check of a deployment, while another node does not answer. */
+/** A deployment, while another node does not answer or cannot load the code. */
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/names.ts'
 import { PolicyCache } from '../../../src/api/iam/state/policy-cache.ts'
 import { connect } from '../../../src/client/connect.ts'
-import { deployerActor } from '../../../src/durable/actors/deployer/protocol.ts'
+import { deployerActor, TRY_LATER } from '../../../src/durable/actors/deployer/protocol.ts'
 import { NOTHING_CHECKED } from '../../../src/durable/core/findings.ts'
 import { membershipOf, openServerOn } from '../../support/client-server.ts'
 import { autoAdvanceTime, InlineCluster } from '../../support/inline-cluster.ts'
@@ -13,15 +13,19 @@ import { autoAdvanceTime, InlineCluster } from '../../support/inline-cluster.ts'
 const STEP_TIMEOUT_MS = 45_000
 const LOADED = { error: undefined, manifest: '[]', checked: NOTHING_CHECKED }
 
-/** Deploys to three nodes. Resolves once `silent` has got the check, which it never finishes. */
-async function startDeployment(t: TestContext) {
+/**
+ * Deploys to three nodes. Resolves once `silent` has got the check, which it never finishes. With
+ * `loadError`, that node fails to load the code instead, and the function rejects.
+ */
+async function startDeployment(t: TestContext, loadError?: string) {
   const checking = Promise.withResolvers<void>()
   const cluster: InlineCluster = new InlineCluster({
     nodes: 3,
     userThreads: 0,
     userActors: (name) => ({
       deploy({ kind }, token) {
-        const done = { kind: 'done', token, report: LOADED } as const
+        const error = name === silent && kind === 'load' ? loadError : undefined
+        const done = { kind: 'done', token, report: { ...LOADED, error } } as const
         if (name === silent && kind === 'check') checking.resolve()
         else cluster.node(name).external(1).send(deployerActor.ref(name, ''), done)
       },
@@ -65,4 +69,9 @@ it('refuses if a node that is up does not answer, and names it', async (t) => {
   const refusal = new RegExp(`nothing was changed\n${silent}: no reply \\(timeout\\)`)
   await Promise.all([assert.rejects(deploying, refusal), skip(STEP_TIMEOUT_MS)])
   assert.deepEqual(await deployments.history(), [])
+})
+
+it('blames the code only if a node has failed to load it for a lasting reason', async (t) => {
+  await assert.rejects(startDeployment(t, 'x is not defined'), /invalid: nothing was changed/)
+  await assert.rejects(startDeployment(t, `too busy${TRY_LATER}`), /unavailable: nothing was/)
 })
