@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { pino } from 'pino'
 import type { PlasmaClient } from '../../src/client/index.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
+import { PROGRESS_TIMEOUT_MS } from '../support/tier.ts'
 import { ledger } from './actors.ts'
 import { haul, tally, ticks, voyage } from './backlogs.ts'
 import { type Libraries, settles } from './services.ts'
@@ -55,7 +56,7 @@ export async function startJob(client: PlasmaClient, name: string): Promise<Fini
     rate: JOB_RUNS / JOB_SECONDS,
   })
   await until(
-    60_000,
+    PROGRESS_TIMEOUT_MS,
     () => `the job ${name} does not begin`,
     async () => (await jobs.status(id)).applied > 0,
   )

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { textOf } from '../../src/client/values.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
+import { PROGRESS_TIMEOUT_MS } from '../support/tier.ts'
 import { ledger } from './actors.ts'
 import { connectServices, type Libraries, type Service, settles } from './services.ts'
 
@@ -43,7 +44,7 @@ class Writer {
   progress(): Promise<void> {
     const goal = this.acknowledged.length + 2
     const describe = () => `${this.service.name} takes no writes: ${this.lastError}`
-    return until(60_000, describe, () => this.acknowledged.length >= goal)
+    return until(PROGRESS_TIMEOUT_MS, describe, () => this.acknowledged.length >= goal)
   }
 }
 

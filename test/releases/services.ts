@@ -13,6 +13,7 @@ import * as worker from '../../src/durable/worker/index.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { org } from '../support/policy-requests.ts'
+import { PROGRESS_TIMEOUT_MS } from '../support/tier.ts'
 import { account, ledger, order } from './actors.ts'
 import { errand, yearly } from './errands.ts'
 import { RECORDED_WRITES } from './releases.ts'
@@ -50,7 +51,7 @@ const textAt = (n: number): string => String(n).padEnd(n === 1 ? 70_000 : 20, '.
 export async function settles(what: string, read: () => unknown, expected: unknown): Promise<void> {
   let actual: unknown
   await until(
-    60_000,
+    PROGRESS_TIMEOUT_MS,
     () => `${what} is ${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`,
     async () => {
       actual = await read()
@@ -202,7 +203,7 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
     const poll = () => work(n, 'poll', { worker: 'test', effects: ['carry'] })
     let attempt: Assignment | undefined
     await until(
-      60_000,
+      PROGRESS_TIMEOUT_MS,
       () => `no attempt waits in ${key(n)}`,
       async () => {
         attempt = (await poll()).attempts[0]

@@ -18,6 +18,7 @@ import type { LabHost } from './lab.ts'
 import { fetchPage, type PageResponse } from './page.ts'
 import { freePorts } from './ports.ts'
 import { defaultShards, PLASMA } from './program.ts'
+import { PROGRESS_TIMEOUT_MS } from './tier.ts'
 
 export interface ClusterOptions {
   /** Number of initial members. */
@@ -56,7 +57,6 @@ export interface JoinOptions {
 export const SHORT_TICKS = 'raft.tickMs=50'
 
 export const SECRET = 'a secret of the tests'
-const COMMAND_MS = 60_000
 
 export class TestCluster {
   readonly directory: string
@@ -295,7 +295,7 @@ export class TestCluster {
   }
 
   /** Waits until every node has applied the highest index committed at the time of the call. */
-  async waitForCatchUp(timeoutMs = 30_000): Promise<void> {
+  async waitForCatchUp(timeoutMs = PROGRESS_TIMEOUT_MS): Promise<void> {
     let goal = 0
     await until(
       timeoutMs,
@@ -350,7 +350,7 @@ async function plasma(
   program = PLASMA,
 ): Promise<string> {
   const argv = [program, ...args]
-  const options = { env, timeoutMs: COMMAND_MS }
+  const options = { env, timeoutMs: PROGRESS_TIMEOUT_MS }
   const { code, stdout, stderr } = await (host?.run(process.execPath, argv, options) ??
     runProgram(process.execPath, argv, options))
   if (code !== 0) throw new Error(stderr)
