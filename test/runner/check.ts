@@ -101,7 +101,7 @@ function* checkCosts({ tests, costs }: Repository) {
     yield `The gate needs ${formatMinutes(gateSeconds)} even without its rotation, but its budget is ${formatMinutes(BUDGET_SECONDS)}. ` +
       'Rename a costly quick test to *.slow.test.ts, or shorten a smoke test.'
   }
-  for (const part of PARTS) {
+  for (const part of PARTS.filter(({ mayTakeLonger }) => !mayTakeLonger)) {
     const seconds = estimateSeconds(
       tests.filter((test) => partOf(test) === part),
       costs.full,

@@ -34,6 +34,11 @@ export interface Part {
    * bundle starts faster.
    */
   readonly startsProgram?: boolean
+  /**
+   * True if one of its tests alone exceeds the time that a part of the full tier may take, so that
+   * splitting the part would not help.
+   */
+  readonly mayTakeLonger?: boolean
 }
 
 /** The durable layer's tests are divided into the same folders as the others. */
@@ -55,6 +60,14 @@ export const PARTS: readonly Part[] = [
     concurrency: 2,
     timeoutMinutes: 20,
   },
+  // In the full tier, these tests run hundreds of seeds.
+  {
+    name: 'reach',
+    pattern: 'test/sim/reach-*.slow.test.ts',
+    concurrency: 2,
+    timeoutMinutes: 30,
+    mayTakeLonger: true,
+  },
   { name: 'cli', pattern: `${TESTS}/cli/**`, concurrency: 2, ...PROCESSES },
   { name: 'docs', pattern: 'test/docs/**', concurrency: 2, ...PROCESSES },
   // This folder is split by the files' first letters, so that each third stays within the time
@@ -62,8 +75,14 @@ export const PARTS: readonly Part[] = [
   { name: 'cluster-a-d', pattern: `${TESTS}/cluster/**`, concurrency: 2, ...PROCESSES },
   { name: 'cluster-e-k', pattern: `${TESTS}/cluster/[e-k]*`, concurrency: 2, ...PROCESSES },
   { name: 'cluster-l-z', pattern: `${TESTS}/cluster/[l-z]*`, concurrency: 2, ...PROCESSES },
-  // In the full tier, this test loads 2 GB into six nodes, which takes as long as a whole part.
-  { name: 'upgrade', pattern: 'test/cluster/upgrade-zones.test.ts', concurrency: 1, ...PROCESSES },
+  // In the full tier, this test loads 2 GB into six nodes.
+  {
+    name: 'upgrade',
+    pattern: 'test/cluster/upgrade-zones.test.ts',
+    concurrency: 1,
+    ...PROCESSES,
+    mayTakeLonger: true,
+  },
   {
     name: 'quick-cluster',
     pattern: '**/*.quick.test.ts',
