@@ -104,6 +104,6 @@ test('every mutant that the guarantees cite exists', () => {
 test('the node config in the deployment guide is valid', () => {
   const environment = { PLASMA_SECRET: 'a'.repeat(64) }
   const file = 'docs/guides/running-a-cluster.md'
-  const [, text = ''] = /^```yaml\n(.*?)^```$/ms.exec(read(file)) ?? []
+  const [, text = ''] = /^```yaml\n([^`]*^node: .*?)^```$/ms.exec(read(file)) ?? []
   checkConfig({ format, file, text, environment, sets: [] })
 })

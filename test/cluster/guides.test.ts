@@ -13,12 +13,13 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { parse, stringify } from 'yaml'
 import { ARCHIVE_ROOT } from '../../release-archive.ts'
 import type { MemberList } from '../../src/client/membership/members.ts'
 import { buildArchive } from '../support/archive.ts'
 import { runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
-import { stepsOf } from '../support/guide.ts'
+import { codeBlocks, stepsOf } from '../support/guide.ts'
 import { type HostKind, Lab, NEEDS_LAB } from '../support/lab.ts'
 import { Machine } from '../support/machine.ts'
 import { NEEDS_MINIO } from '../support/minio.ts'
@@ -164,6 +165,10 @@ describe('the guides', { ...NEEDS_LAB, timeout: 900_000 }, () => {
       await until(WAIT_MS, () => `no ${pattern} in ${status}`, matches)
     }
 
+    /** Replaces the guide's addresses of n1, n2 and n3 by those of the machines. */
+    const withAddresses = (text: string): string =>
+      text.replaceAll(/10\.0\.0\.(\d)/g, (_, n) => [n1, n2, n3][n - 1]?.host.address ?? '')
+
     async function prepare(name: string): Promise<Machine> {
       const machine = await addMachine(name)
       await machine.run(setUp.install)
@@ -185,6 +190,7 @@ describe('the guides', { ...NEEDS_LAB, timeout: 900_000 }, () => {
       const recipient = (await own.run('plasma backup keygen backup.key')).split('\n')[0]
       for (const path of [own.path('/root'), n1.path('/var/lib/plasma')]) bucket.writeAccess(path)
       const sets = [...bucket.sets, `backup.recipients=[${recipient}]`, 'backup.intervalSeconds=5']
+      await n1.run('echo an earlier unit > /etc/systemd/system/plasma@.service')
       await n1.run(
         setUp.init.replace(/--set \S+/, `$& ${sets.map((set) => `--set '${set}'`).join(' ')}`),
       )
@@ -196,10 +202,25 @@ describe('the guides', { ...NEEDS_LAB, timeout: 900_000 }, () => {
         await machine.run(withTicket(setUp.join.replaceAll('n2', name), await n1.run(setUp.invite)))
       }
       await waitForVoters(n1, setUp.list, HEALTHY)
-      const addresses = [n1, n2, n3].map(({ host }) => host.address)
-      await n1.run(setUp.smoke.replaceAll(/10\.0\.0\.(\d)/g, (_, n) => addresses[n - 1] ?? ''))
+      await n1.run(withAddresses(setUp.smoke))
       await flare(n1, 'n1', 'put greeting hello')
       assert.equal(await n2.run('stat -c %U /proc/$(cat ~/plasma@n2.pid)'), 'plasma')
+    })
+
+    it("correcting the first node's config", async () => {
+      assert.match(await n1.run('cat ~/plasma@n1.log'), /cluster.nodes lists only this node/)
+      const [edit = ''] = codeBlocks(
+        'running-a-cluster.md#5-correct-the-first-nodes-config',
+        'yaml',
+      )
+      const { cluster, links } = parse(withAddresses(edit))
+      const file = n1.path('/var/lib/plasma/n1.yaml')
+      const config = parse(readFileSync(file, 'utf8'))
+      Object.assign(config.cluster, cluster)
+      Object.assign(config.links, links)
+      writeFileSync(file, stringify(config))
+      await n1.run('systemctl restart plasma@n1; cd /var/lib/plasma; plasma ready --wait')
+      await waitForVoters(n1, setUp.list, HEALTHY)
     })
 
     it('a rolling upgrade', async () => {
@@ -209,6 +230,8 @@ describe('the guides', { ...NEEDS_LAB, timeout: 900_000 }, () => {
         'upgrade',
         'wait',
         'finalize',
+        // This block needs the npm package of 0.5.0, which the machines do not have.
+        'backToNpm',
       )
       for (const [name, machine] of Object.entries({ n1, n2, n3 })) {
         const program = () => machine.run(`readlink /proc/$(cat ~/plasma@${name}.pid)/exe`)
@@ -223,6 +246,7 @@ describe('the guides', { ...NEEDS_LAB, timeout: 900_000 }, () => {
         )
         assert.equal(await program(), `/opt/${ARCHIVE_ROOT}/node/bin/node`)
       }
+      assert.equal(await n1.run('cat /etc/systemd/system/plasma@.service.old'), 'an earlier unit')
       await waitForVoters(n1, setUp.list, HEALTHY)
       assert.match(await n1.run(steps.finalize), /"clusterVersion"/)
     })
