@@ -62,6 +62,9 @@ export async function settles(what: string, read: () => unknown, expected: unkno
 
 type Target = Pick<TestCluster, 'endpoints' | 'token'>
 
+/** An attempt is lost once its worker has been silent for this long. */
+const LEASE_MS = 10_000
+
 const optionsOf = ({ endpoints, token }: Target) => ({ endpoints, token, timeoutMs: 30_000 })
 
 /** Enters each name in a ledger, with a session of its own. */
@@ -188,7 +191,10 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
     },
   ]
 
-  /** As a worker in another language would. */
+  /**
+   * Sends a request as a worker in another language would. Returns undefined if the attempt is
+   * over.
+   */
   async function work(n: number, path: string, body: unknown) {
     const response = await fetch(`http://${target.endpoints[0]}/v1/queues/${key(n)}/${path}`, {
       method: 'POST',
@@ -196,18 +202,31 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
       body: JSON.stringify(body),
     })
     const text = await response.text()
+    if (response.status === 410) return undefined
     assert.equal(response.status, 200, text)
     return JSON.parse(text)
   }
-  async function takeAttempt(n: number): Promise<Assignment> {
-    const poll = () => work(n, 'poll', { worker: 'test', effects: ['carry'] })
+  /**
+   * Takes the attempt that waits, and returns it once `report` has been accepted. This worker does
+   * not renew its lease, so a very busy cluster may end the attempt first. The worker then takes
+   * the next one, as the protocol demands.
+   */
+  async function takeAttempt(
+    n: number,
+    report: (attempt: Assignment) => Promise<unknown>,
+  ): Promise<Assignment> {
     let attempt: Assignment | undefined
     await until(
       PROGRESS_TIMEOUT_MS,
       () => `no attempt waits in ${key(n)}`,
       async () => {
-        attempt = (await poll()).attempts[0]
-        return attempt !== undefined
+        const startMs = performance.now()
+        attempt = (await work(n, 'poll', { worker: 'test', effects: ['carry'] })).attempts[0]
+        if (attempt === undefined) return false
+        if ((await report(attempt)) !== undefined) return true
+        const heldMs = Math.round(performance.now() - startMs)
+        assert.ok(heldMs >= LEASE_MS, `the attempt in ${key(n)} was over after only ${heldMs} ms`)
+        return false
       },
     )
     return attempt as Assignment
@@ -223,20 +242,20 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
         await assert.rejects(run.result(), /refused/)
         await client.actors.retry(errand, key(n), { from: 'approve' })
         await run.approve(true)
-        const { id, idempotencyKey } = await takeAttempt(n)
-        await work(n, `attempts/${id}/save?name=key`, idempotencyKey)
+        const { id } = await takeAttempt(n, ({ id, idempotencyKey }) =>
+          work(n, `attempts/${id}/save?name=key`, idempotencyKey),
+        )
         // The others keep their leases, which end in the cluster that opens the data.
         if (n > RECORDED_WRITES) await work(n, `attempts/${id}/fail`, { message: 'not yet' })
         await settles(`the run ${key(n)}`, async () => (await run.status()).status, 'parked')
       },
       async check(n) {
         const run = client.workflow(errand, key(n))
-        // This worker does not renew its lease, so it must make no other call while it holds the
-        // attempt.
         assert.equal(await run.view(), 'under way')
-        const { id, idempotencyKey, saved } = await takeAttempt(n)
+        const { idempotencyKey, saved } = await takeAttempt(n, ({ id }) =>
+          work(n, `attempts/${id}/complete`, 2 * n),
+        )
         assert.deepEqual(saved, [{ name: 'key', value: idempotencyKey }])
-        await work(n, `attempts/${id}/complete`, 2 * n)
         await client.actors.retry(errand, key(n), { from: 'work/1/broken', result: 3 })
         await client.workflow(helper, key(n)).go(null)
         await run.approve(true)
