@@ -37,9 +37,9 @@ const CHECK_MS = 1000
 const GARBAGE_MS = 600_000
 const RETRY_MS = 30_000
 /**
- * How long a node tries to read the code of a new deployment. A node that has just restarted can be
- * too busy for a few seconds, and its failure would refuse the whole deployment. The coordinator
- * waits for 45 s.
+ * How long a node tries to read the record or the code of a new deployment. A node that has just
+ * restarted can be too busy for a few seconds, and the deployment would then be reported as failed.
+ * The coordinator waits for 45 s.
  */
 const READ_PATIENCE_MS = 20_000
 const REREAD_MS = 100
@@ -208,7 +208,7 @@ export class DeploymentFollower {
   /** With `keepsNext`, a later deployment stays staged, because its check may be running. */
   async #follow(keepsNext = false): Promise<undefined> {
     const { store, spec, processes, log, meter } = this.#deps
-    const record = unwrap(await store.read())
+    const record = await readPatiently(() => store.read())
     const { number = 0, hash = '' } = record.history.at(-1) ?? {}
     const isStaged = this.#staged?.number === number && this.#staged.code.bundle.hash === hash
     if (!isStaged && !(keepsNext && this.#staged?.number === number + 1)) this.#discardStaged()
