@@ -246,7 +246,8 @@ export function connectServices(target: Target, prefix: string, libraries = OWN_
           work(n, `attempts/${id}/save?name=key`, idempotencyKey),
         )
         // The others keep their leases, which end in the cluster that opens the data.
-        if (n > RECORDED_WRITES) await work(n, `attempts/${id}/fail`, { message: 'not yet' })
+        if (n > RECORDED_WRITES)
+          assert.notEqual(await work(n, `attempts/${id}/fail`, { message: 'not yet' }), undefined)
         await settles(`the run ${key(n)}`, async () => (await run.status()).status, 'parked')
       },
       async check(n) {
