@@ -35,6 +35,7 @@ import {
   deployUnderLoad,
   develop,
   findAndFixBug,
+  SHELL_TIMEOUT_MS,
   STEPS,
   shell,
   USER_ENV,
@@ -70,7 +71,7 @@ describe('the packed package', () => {
     const packed = await runProgram('npm', args, {
       cwd: source,
       env: SBOM_TIME,
-      timeoutMs: 300_000,
+      timeoutMs: SHELL_TIMEOUT_MS,
     })
     assert.equal(packed.code, 0, packed.stdout + packed.stderr)
     rmSync(source, { recursive: true })

@@ -48,9 +48,15 @@ export const USER_ENV = {
   npm_config_audit: 'false',
 }
 
+/**
+ * This limit only ends a command that hangs. Some commands install packages twice, which has taken
+ * over 150 s on a slow machine.
+ */
+export const SHELL_TIMEOUT_MS = 480_000
+
 /** Runs shell commands, asserts their exit code, and returns their standard output. */
 export async function shell(cwd: string, commands: string, { code = 0, env = {} } = {}) {
-  const options = { cwd, env: { ...USER_ENV, ...env }, timeoutMs: 150_000 }
+  const options = { cwd, env: { ...USER_ENV, ...env }, timeoutMs: SHELL_TIMEOUT_MS }
   const result = await runProgram('sh', ['-ec', commands], options)
   assert.equal(result.code, code, `${commands}\n${result.stdout}${result.stderr}`)
   return result.stdout
