@@ -3,10 +3,11 @@
 import { type Bytes, EMPTY, keyText, prefixEnd } from '../../base/bytes.ts'
 import type { CommandResult, RequestOp } from '../../core/chainfire/kv/types.ts'
 import { spanContains, spanOf } from '../../core/chainfire/mvcc/keys.ts'
-import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
+import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import type { KeyAuthorizer } from '../access/gate.ts'
+import type { RequiredAccess } from '../access/rule.ts'
 import type { Chainfire, LeaseTimeToLive, Outcome } from '../group/chainfire.ts'
 import { statusOf } from '../group/errors.ts'
 import { ALL_KEYS, type Keys, onKeys } from './rules.ts'
@@ -73,11 +74,20 @@ export class LeaseKeys {
       const last = ranges.at(-1)
       if (last && spanContains(spanOf(last.key, last.rangeEnd), keyText(key))) continue
       const range = this.#widestRange(verb, key)
-      const denied = this.#authorizer.require(this.#call, [onKeys(verb, range)])
+      const denied = this.#denialOf(onKeys(verb, range))
       if (denied) return denied
       ranges.push(range)
     }
     return ranges
+  }
+
+  /**
+   * Audits only a denial. The call already has a record for its lease, and one for each key could
+   * fill the audit buffer, which would then reject the call in every attempt.
+   */
+  #denialOf(required: RequiredAccess): Rejection {
+    if (this.#authorizer.allows(this.#call, required)) return undefined
+    return this.#authorizer.require(this.#call, [required])
   }
 
   /**

@@ -13,6 +13,8 @@ import type { Caller } from '../access/gate.ts'
 import type { RequiredAccess } from '../access/rule.ts'
 
 export interface GateAudit {
+  /** The buffer cannot hold the records of a request that needs more permissions than this. */
+  readonly maxDecisionsPerRequest?: number | undefined
   /** Returns false if the audit buffer is full, in which case the call must be rejected. */
   recordAllowed(createRecord: () => AuditRecord, unsampled?: boolean): boolean
   recordDenied(record: AuditRecord): void
@@ -22,6 +24,12 @@ export const AUDIT_FULL = new Status(
   Code.UNAVAILABLE,
   'iam: unavailable: the audit log of this node is full and audit.whenFull is deny; free disk space or use another node',
 )
+
+export const tooManyToAudit = (permissions: number, limit: number): Status =>
+  new Status(
+    Code.INVALID_ARGUMENT,
+    `iam: invalid: this request needs ${permissions} permissions, but with audit.whenFull set to deny the audit log takes at most ${limit} at once; send fewer operations in one request`,
+  )
 
 /** Longer names are truncated, because a key can be a megabyte long. */
 const MAX_NAME_LENGTH = 1_000

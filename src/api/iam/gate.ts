@@ -39,6 +39,7 @@ import {
   decisionRecord,
   formatName,
   type GateAudit,
+  tooManyToAudit,
   truncate,
   unauthenticatedRecord,
 } from './audit-records.ts'
@@ -392,6 +393,8 @@ export class IamGate implements Gate, Authorizer {
     }
     const rejection = withinSteps(MAX_CALL_STEPS, decideAll, () => TOO_COSTLY)
     if (rejection !== undefined) return rejection
+    const { maxDecisionsPerRequest: limit = Infinity } = this.#audit
+    if (!isRecheck && records.length > limit) return tooManyToAudit(records.length, limit)
     // Nothing is recorded as allowed until the whole request is.
     if (!records.every((record, i) => audited(record, required[i]?.unsampled))) return AUDIT_FULL
     return undefined

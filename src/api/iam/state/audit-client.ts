@@ -63,6 +63,10 @@ export class AuditClient {
     return this.#buffer.rejectsRequests
   }
 
+  get maxDecisionsPerRequest(): number | undefined {
+    return this.#buffer.maxDecisionsPerRequest
+  }
+
   /** Records an allowed call. Returns false if the buffer is full, so the call must be rejected. */
   recordAllowed(createRecord: () => AuditRecord, unsampled = false): boolean {
     const mayProceed = unsampled

@@ -89,6 +89,17 @@ export class AuditBuffer {
   }
 
   /**
+   * The number of allowed decisions that one request may have, if there is a limit. A request that
+   * filled the buffer with its own records would be rejected however often it was sent again. The
+   * other half of the buffer is left to the requests that run beside it.
+   */
+  get maxDecisionsPerRequest(): number | undefined {
+    const { allowsEvery, capacity, whenFull } = this.#options
+    if (whenFull !== 'deny' || allowsEvery === 0) return undefined
+    return Math.ceil(capacity / 2) * allowsEvery
+  }
+
+  /**
    * Beyond `limit`, a tenant gets a sixteenth of the capacity, and each level below it half as
    * much.
    */
