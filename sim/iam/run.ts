@@ -29,7 +29,7 @@ import { simulatedTokenExchange } from './token-exchange.ts'
 import { installDeterministicCrypto } from './web-crypto.ts'
 import { commitsOf } from './witness.ts'
 import { issuerDocument } from './workload/issuer.ts'
-import { QUIET } from './workload/names.ts'
+import { INITIAL_RECORDS, QUIET } from './workload/names.ts'
 import { IamWorkload } from './workload/workload.ts'
 
 const SECOND = 1_000_000
@@ -269,7 +269,8 @@ const generateSettings = (random: RandomStream, maxStalenessMs: number): ServerS
     audit: {
       allowsEvery: random.pick([0, 1, 5, 20]),
       whenFull: random.pick(['drop-allows', 'deny'] as const),
-      capacity: random.pick([60, 8192]),
+      // One request may fill half of the buffer, and the largest one creates the first records.
+      capacity: random.pick([2 * INITIAL_RECORDS.length, 8192]),
     },
   },
 })
