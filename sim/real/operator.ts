@@ -60,10 +60,25 @@ export class Operator implements MemberChanges {
 
   async #replace(old: RealNode, by: RealNode): Promise<void> {
     const { id } = await this.#retry(async (_, members) => memberOf(members, old))
+    const replicas = await retryFor(CHANGE_TIMEOUT_MS, () => this.#replicasOn(old))
+    const lost = new Set(replicas.map(({ id }) => id))
     old.role = undefined
     await this.#admit(by, (members) => members.find(({ replaces }) => replaces === id), {
       replaces: id,
     })
+    // Until the lost replicas are rebuilt, their regions have none to spare for the next fault.
+    await retryFor(REMOVAL_TIMEOUT_MS, async () => {
+      const replicas = await this.#replicasOn(old, by)
+      if (replicas.some(({ id, learner }) => learner || lost.has(id)))
+        throw new Error(`the replicas of ${old.name} have not been rebuilt`)
+    })
+  }
+
+  async #replicasOn(...nodes: readonly RealNode[]): Promise<Region['peers']> {
+    const regions = await Array.fromAsync(this.#flare.admin.regions())
+    return regions
+      .flatMap(({ peers }) => peers)
+      .filter(({ store }) => nodes.some(({ name }) => name === store))
   }
 
   async #promote(node: RealNode): Promise<void> {
