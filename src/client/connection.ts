@@ -70,6 +70,7 @@ interface Link {
   /** Counts what has arrived from the server. */
   received: number
   isUnderTest: boolean
+  isClosed: boolean
 }
 
 /** @internal */
@@ -93,20 +94,21 @@ class Connection implements Channel {
   }
 
   get isReady(): boolean {
-    return this.#link.client.getChannel().getConnectivityState(true) === connectivityState.READY
+    return connect(this.#link) === connectivityState.READY
   }
 
   async ready(timeoutMs: number): Promise<void> {
     const until = Date.now() + Math.min(timeoutMs, CONNECT_TIMEOUT_MS)
     const timer = setTimeout(() => this.#diagnose(), Math.max(0, until - Date.now()) / 2)
     let link: Link
-    let error: Error | undefined
+    let isConnected: boolean
     do {
       link = this.#link
-      error = await new Promise((resolve) => link.client.waitForReady(until, resolve))
+      isConnected = await waitForReady(link, until)
     } while (link !== this.#link)
     clearTimeout(timer)
-    if (error) throw new CallFailed(this.endpoint, status.UNAVAILABLE, this.#failure(), 'not-done')
+    if (!isConnected)
+      throw new CallFailed(this.endpoint, status.UNAVAILABLE, this.#failure(), 'not-done')
     this.#problem = undefined
   }
 
@@ -159,9 +161,9 @@ class Connection implements Channel {
 
   close(): void {
     this.#isClosed = true
-    for (const { client, calls } of this.#links) {
-      for (const call of calls) if (call.isStream) call.end(status.CANCELLED, CLOSED)
-      client.close()
+    for (const link of this.#links) {
+      for (const call of link.calls) if (call.isStream) call.end(status.CANCELLED, CLOSED)
+      closeLink(link)
     }
   }
 
@@ -261,7 +263,13 @@ class Connection implements Channel {
 
   #open(): Link {
     const calls = new Set<OpenCall>()
-    const link = { client: this.#newClient(), calls, received: 0, isUnderTest: false }
+    const link = {
+      client: this.#newClient(),
+      calls,
+      received: 0,
+      isUnderTest: false,
+      isClosed: false,
+    }
     this.#links.add(link)
     return link
   }
@@ -280,7 +288,7 @@ class Connection implements Channel {
 
   #closeIfUnused(link: Link): void {
     if (link === this.#link || link.calls.size > 0) return
-    if (this.#links.delete(link)) link.client.close()
+    if (this.#links.delete(link)) closeLink(link)
   }
 }
 
@@ -303,6 +311,36 @@ function metadataOf(fields: Fields): Metadata {
 
 const stateOf = ({ client }: Link) => client.getChannel().getConnectivityState(false)
 const isReady = (link: Link): boolean => stateOf(link) === connectivityState.READY
+
+/**
+ * Returns the link's state, and begins to connect if it is idle. grpc-js would also connect a closed
+ * client, whose new connection would then stay open for ever.
+ */
+const connect = ({ client, isClosed }: Link): connectivityState =>
+  isClosed ? connectivityState.SHUTDOWN : client.getChannel().getConnectivityState(true)
+
+/**
+ * Resolves to whether the link has become ready before `until`, in Unix milliseconds. It replaces
+ * `Client.waitForReady`, which connects again if the client is closed during the wait.
+ */
+async function waitForReady(link: Link, until: number): Promise<boolean> {
+  // The end of the connection may be among the events that are waiting.
+  await new Promise(setImmediate)
+  for (let state = connect(link); state !== connectivityState.SHUTDOWN; state = connect(link)) {
+    if (state === connectivityState.READY) return true
+    const channel = link.client.getChannel()
+    const isLate = await new Promise((end) => channel.watchConnectivityState(state, until, end))
+    if (isLate) break
+  }
+  return false
+}
+
+function closeLink(link: Link): void {
+  link.isClosed = true
+  link.client.close()
+  // grpc-js resolves an IP address in an immediate, and then connects even a closed client.
+  setImmediate(() => link.client.close())
+}
 
 function clientFactory(endpoint: string, tls: ClientTls | undefined): () => Client {
   if (!tls) return () => new Client(endpoint, credentials.createInsecure(), CHANNEL_OPTIONS)
