@@ -11,8 +11,8 @@ import { nodeName } from '../../../src/base/ids.ts'
 import { advanceSafePoint } from '../../../src/core/flaredb/placement/safe-point.ts'
 import { composeTs, MAX_TS, NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
+import { describeDefects } from '../../../src/formats/backup/defects.ts'
 import type { FlareRecord } from '../../../src/formats/backup/records.ts'
-import type { Status } from '../../../src/rpc/grpc/status.ts'
 import { collect } from '../../support/collect.ts'
 import { FlareWorld, putOf } from '../../support/flare-world.ts'
 import { text } from '../../support/requests.ts'
@@ -102,40 +102,45 @@ test('a backup has a namespace that is created between its timestamp and its lis
   assert.ok(records.every(({ type }) => type !== 'defect'))
 })
 
-/** Returns the error of a backup, if `disturb` runs after it has listed the namespace `n`. */
-async function errorAfter(mode: NamespaceMode, disturb: (world: FlareWorld) => Promise<unknown>) {
+/**
+ * Returns the defects of a backup, if `disturb` runs after it has listed the namespace `n`. Asserts
+ * that the backup goes on to the next namespace.
+ */
+async function defectsAfter(mode: NamespaceMode, disturb: (world: FlareWorld) => Promise<unknown>) {
   const world = new FlareWorld({ nodes: 1 })
   await world.value(world.flare().createNamespace('n', mode))
+  await world.value(world.flare().createNamespace('other', 'strong'))
   const ops = [putOf('a', 'v')]
   if (mode === 'strong') await world.value(world.flare().batch('n', ops, undefined))
+  await world.value(world.flare().batch('other', [putOf('b', 'v')], undefined))
   const records = flareRecords(world.flare(), world.known)
   await world.cluster.resolve(records.next())
   await disturb(world)
   await world.cluster.world.advance(10_000)
-  const rest = collect(records).then(
-    () => 'no error',
-    (status: Status) => status.message,
-  )
-  return await world.cluster.resolve(rest, MINUTE)
+  const rest = await world.cluster.resolve(collect(records), MINUTE)
+  const last = rest.at(-1)
+  assert.deepEqual(last?.type === 'rows' && last.rows.map(({ key }) => text(key)), ['b'])
+  return describeDefects(rest.filter((record) => record.type === 'defect'))
 }
 
-test('a backup fails if a namespace is dropped, even if it is created again', async () => {
-  const error = await errorAfter('strong', async (world) => {
+test('a backup lists a dropped namespace as missing, even if it is created again', async () => {
+  const defects = await defectsAfter('strong', async (world) => {
     await world.value(world.flare().dropNamespace('n', false))
     await world.value(world.flare().createNamespace('n', 'strong'))
   })
-  assert.match(error, /cannot back up namespace n: it was dropped during the backup/)
+  assert.equal(defects, 'flare/n is missing: it was dropped during the backup')
 })
 
-test('a backup fails if a namespace changes its mode', async () => {
+test('a backup lists a namespace as missing if it changes its mode', async () => {
   const change = (mode: NamespaceMode) => (world: FlareWorld) =>
     world.value(world.flare().setNamespaceMode('n', mode))
-  assert.match(await errorAfter('strong', change('eventual')), /namespace n: its mode changed/)
-  assert.match(await errorAfter('eventual', change('strong')), /namespace n: its mode changed/)
+  const changed = 'flare/n is missing: its mode changed during the backup'
+  assert.equal(await defectsAfter('strong', change('eventual')), changed)
+  assert.equal(await defectsAfter('eventual', change('strong')), changed)
   const thereAndBack = async (world: FlareWorld) => {
     await change('eventual')(world)
     await world.cluster.world.advance(10_000)
     await change('strong')(world)
   }
-  assert.match(await errorAfter('strong', thereAndBack), /no longer available, because .* its mode/)
+  assert.match(await defectsAfter('strong', thereAndBack), /^flare\/n is missing: .* its mode/)
 })

@@ -5,6 +5,9 @@
  *
  * Once a read has failed, it continues one region at a time. The keys that cannot be read in this
  * way come from their most advanced replica, or are left out, and get a defect.
+ *
+ * A namespace that is dropped or changes its mode meanwhile gets a defect too. A failure would let
+ * one tenant prevent the backups of all others.
  */
 
 import { regionActor } from '../../../actors/flaredb/region/protocol.ts'
@@ -76,6 +79,8 @@ const REPLICA_TIMEOUT_MS = 5000
 const NO_ORACLE = 'the timestamp oracle or the placement driver was unreachable'
 const NO_QUORUM = 'no majority of its replicas was reachable'
 const NO_SNAPSHOT = 'its region, or that of a transaction that locks it, did not serve reads'
+const STALLED =
+  'its snapshot is no longer available, because the backup stalled; start the backup again'
 
 /** Receives undefined after the last record. */
 type OnRecord = Done<FlareRecord | undefined>
@@ -93,6 +98,8 @@ export class BackupReader {
   #timeoutMs: number
   #timestamp: Timestamp | undefined
   #renewedMs = 0
+  /** Whether the backup has paused for so long that its hold of the safe point has expired. */
+  #hasStalled = false
   /** The namespaces that have not begun, last first. Undefined until they are listed. */
   #remaining: Listing[] | undefined
   #position: Position | undefined
@@ -111,10 +118,13 @@ export class BackupReader {
   /** Chooses the timestamp, or renews its hold if that is due. Not while `next` is in progress. */
   pin(done: () => void): void {
     const { holdMs } = this.#limits
-    const isHeld = this.#clients.external.nowMs() - this.#renewedMs < holdMs / RENEWALS_PER_HOLD
+    const ageMs = this.#clients.external.nowMs() - this.#renewedMs
     if (!this.#hasBegun) this.#begin(done)
-    else if (isHeld) done()
-    else this.#hold(holdMs, done)
+    else if (ageMs < holdMs / RENEWALS_PER_HOLD) done()
+    else {
+      this.#hasStalled ||= ageMs >= holdMs
+      this.#hold(holdMs, done)
+    }
   }
 
   /** One call at a time, and none after a failure. It includes `pin`. */
@@ -248,12 +258,15 @@ export class BackupReader {
       // A mode change cannot complete while one of its regions is down.
       const isChanging = problem.reason === 'namespace-mode' && namespace.to !== undefined
       const disturbance = isChanging ? undefined : DISTURBANCES[problem.reason]
-      if (disturbance !== undefined) {
-        fail(errorOutcome(problem.reason, `cannot back up namespace ${name}: ${disturbance}`))
-        return
+      if (problem.reason === 'too-old' && this.#hasStalled)
+        fail(errorOutcome('too-old', `cannot back up namespace ${name}: ${STALLED}`))
+      else if (disturbance !== undefined) {
+        this.#skipNamespace(position, disturbance)
+        next()
+      } else {
+        position.cause = isChanging ? 'its mode was being changed' : NO_SNAPSHOT
+        this.#onDamage(next)
       }
-      position.cause = isChanging ? 'its mode was being changed' : NO_SNAPSHOT
-      this.#onDamage(next)
     }
     new Reader(this.#clients, id, mode, this.#createBackoff()).scan(
       { from, to: span?.to ?? EMPTY, limit, reverse: false, keysOnly: false, readTs },
@@ -262,6 +275,13 @@ export class BackupReader {
         next()
       }),
     )
+  }
+
+  /** Lists the rest of a namespace as missing. */
+  #skipNamespace({ namespace, from }: Position, reason: string): void {
+    const defect = defectOf('flare', 'missing', reason)
+    this.#ready.push({ type: 'defect', ...defect, namespace: namespace.name, from })
+    this.#position = undefined
   }
 
   /** Makes sure that the remaining regions do not each take a full timeout. */
@@ -319,12 +339,11 @@ function namespaceRecord({ namespace, quota }: Listing): FlareRecord {
   return { type: 'namespace', id, name, mode, modeEpoch, quota }
 }
 
-/** After these problems, another backup succeeds. */
+/** These problems concern one namespace, and another backup will not have them. */
 const DISTURBANCES: Readonly<Partial<Record<Problem['reason'], string>>> = {
-  'not-found': 'it was dropped during the backup; start the backup again',
-  'namespace-mode':
-    'its mode changed during the backup; start the backup again when the change is complete',
+  'not-found': 'it was dropped during the backup',
+  'namespace-mode': 'its mode changed during the backup',
   'too-old':
-    'its snapshot is no longer available, because the backup stalled, the namespace was just ' +
-    'created or changed its mode, or a region was recovered; start the backup again',
+    'its snapshot is no longer available, because the namespace was just created or changed its ' +
+    'mode, or a region was recovered',
 }
