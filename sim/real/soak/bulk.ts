@@ -9,7 +9,7 @@ import { connect, type Row, textOf } from '../../../src/client/flaredb/index.ts'
 import { DEADLINE_MS, expect, type Load } from './loads.ts'
 
 const PREFIX = 'bulk/'
-const PERIOD_US = 50_000_000
+const PERIOD_US = 100_000_000
 const BATCH_ROWS = 250
 const VALUE_BYTES = 1024
 const WRITERS = 4
@@ -18,7 +18,7 @@ const batchesOf = (durationUs: number): number => Math.min(64, Math.ceil(duratio
 
 /** Each step overwrites all rows, and then checks that a scan finds none of an earlier step. */
 export function bulk(endpoints: readonly string[], durationUs: number): Load {
-  const client = connect({ endpoints })
+  const client = connect({ endpoints, timeoutMs: DEADLINE_MS })
   const rows = client.namespace()
   const batches = batchesOf(durationUs)
   const valueAt = (key: string): string => `${steps} ${key}`.padEnd(VALUE_BYTES, '.')

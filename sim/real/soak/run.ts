@@ -36,7 +36,7 @@ const MIN_SAMPLE_US = 2_000_000
  * The interval of each chore. It does not divide the length of a round, so that the chores meet
  * every kind of fault.
  */
-const CHORE_US = 47_000_000
+const CHORE_US = 83_000_000
 const JOURNAL_US = 500_000
 const JOBS = 8
 /**

@@ -9,8 +9,12 @@ import {
 import { Randomness } from '../../engine/world/random.ts'
 import { parseSchedule } from '../../parse.ts'
 
-const ROUND_US = 180_000_000
-/** A partial fault lasts this share of a round, which is half a minute in a long run. */
+/**
+ * The join, the removal and the replacement of a round each move all data, which takes up to a
+ * minute on two cores. With shorter rounds, such a machine would never get back to its normal load.
+ */
+const ROUND_US = 360_000_000
+/** A partial fault lasts this share of a round, which is a minute in a long run. */
 const PARTIAL_SHARE = 1 / 6
 
 const PAIRS = [
