@@ -34,6 +34,8 @@ export interface FlareLoadOptions {
   readonly keepsEventualWrites: boolean
   /** How long the nodes keep superseded versions, if that is not the default. */
   readonly keepVersionsMs?: number
+  /** Multiplies the pauses between splits, merges, drops and changes of mode. */
+  readonly pauseFactor?: number
 }
 
 export class FlareLoad implements CheckedLoad {
@@ -50,6 +52,7 @@ export class FlareLoad implements CheckedLoad {
     this.#workload = new FlareWorkload(host, {
       spec: options.spec,
       names: NAMES,
+      pauseFactor: options.pauseFactor,
       takeOperation: () => this.#pace.goesOn(),
       isIdle: () => this.#pace.goesOn() && this.#pace.isIdle(),
     })

@@ -40,6 +40,8 @@ export interface WorkloadOptions {
   readonly spec: WorkloadSpec
   /** The other namespace is used only if the background needs it. */
   readonly names: { readonly main: string; readonly other: string }
+  /** Multiplies the pauses of the background work, which suit a run of a minute. */
+  readonly pauseFactor?: number | undefined
   /** Takes one operation from the run's budget. Returns false once the workload is over. */
   takeOperation(): boolean
   /** Whether the schedule has paused the workload. */
@@ -346,9 +348,10 @@ export class FlareWorkload {
   repeat(name: string, maxSeconds: number, work: () => Promise<unknown>): void {
     const { host } = this.#shared
     const random = host.random('background', name)
+    const { pauseFactor = 1 } = this.#options
     const loop = async (): Promise<void> => {
       for (;;) {
-        await host.sleep(name, random.below(maxSeconds * SECOND))
+        await host.sleep(name, pauseFactor * random.below(maxSeconds * SECOND))
         if (this.#isStopped) return
         if (this.#options.isIdle()) continue
         if (this.#shared.knowledge.style.flurries && random.below(2) === 0) this.#flurry()

@@ -57,6 +57,12 @@ const JUDGED_US = 3_600_000_000
 const retentionSecondsOf = (durationUs: number): number =>
   Math.ceil(Math.min(120, Math.max(3, durationUs / 30e6)))
 
+/**
+ * The simulator's workload changes a region or drops a namespace every few seconds. A long run does
+ * that less often, because two cores could not keep up with it beside the other loads.
+ */
+const pauseFactorOf = (durationUs: number): number => Math.min(6, Math.ceil(durationUs / 600e6))
+
 /** `for` is in microseconds. Returns the exit code. */
 export async function runSoak(
   { for: durationUs, seed, out }: { for: number; seed: number; out: string },
@@ -83,7 +89,11 @@ export async function runSoak(
       ...issuer.sets,
     ],
     chainfire: CHAINFIRE_WORKLOAD,
-    flare: { spec: FLARE_WORKLOAD, keepVersionsMs: 1000 * retentionSecondsOf(durationUs) },
+    flare: {
+      spec: FLARE_WORKLOAD,
+      keepVersionsMs: 1000 * retentionSecondsOf(durationUs),
+      pauseFactor: pauseFactorOf(durationUs),
+    },
     onLine(node, line) {
       reloads.onLine(node, line)
       appendFileSync(log, `${node} ${line}\n`)
