@@ -75,10 +75,9 @@ export class Operator implements MemberChanges {
   }
 
   async #replicasOn(...nodes: readonly RealNode[]): Promise<Region['peers']> {
-    const regions = await Array.fromAsync(this.#flare.admin.regions())
-    return regions
-      .flatMap(({ peers }) => peers)
-      .filter(({ store }) => nodes.some(({ name }) => name === store))
+    const replicas: Region['peers'][number][] = []
+    for await (const { peers } of this.#flare.admin.regions()) replicas.push(...peers)
+    return replicas.filter(({ store }) => nodes.some(({ name }) => name === store))
   }
 
   async #promote(node: RealNode): Promise<void> {

@@ -313,8 +313,8 @@ const stateOf = ({ client }: Link) => client.getChannel().getConnectivityState(f
 const isReady = (link: Link): boolean => stateOf(link) === connectivityState.READY
 
 /**
- * Returns the link's state, and begins to connect if it is idle. grpc-js would also connect a closed
- * client, whose new connection would then stay open for ever.
+ * Returns the link's state, and begins to connect if it is idle. grpc-js would also connect a
+ * closed client, whose new connection would then stay open for ever.
  */
 const connect = ({ client, isClosed }: Link): connectivityState =>
   isClosed ? connectivityState.SHUTDOWN : client.getChannel().getConnectivityState(true)
