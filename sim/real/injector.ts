@@ -148,6 +148,8 @@ export class Injector {
         return this.#last(step, fault.client, [scripted.pause(fault.client)])
       case 'call':
         this.results.tookEffect(step)
+        // On a busy machine, the call could otherwise overtake the faults of earlier steps.
+        await Promise.all(cluster.nodes.map((node) => node.faultsApplied()))
         return scripted.call(step, fault, () => targets().nodes(fault.node)[0] ?? '')
       case 'region':
         await operator.changeRegion(fault)

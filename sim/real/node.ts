@@ -227,6 +227,11 @@ export class RealNode {
     }
   }
 
+  /** Resolves when the node has answered the requests for faults so far, unless it cannot now. */
+  async faultsApplied(): Promise<void> {
+    if (this.isListening && !this.isPaused) await this.#running?.requests
+  }
+
   /** Waits while the node is paused or starting. Rejects if it is down or refuses the fault. */
   async inject([name, body]: FaultRequest): Promise<void> {
     const running = this.#running

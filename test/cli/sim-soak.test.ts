@@ -11,7 +11,7 @@ import { runProgram } from '../support/child.ts'
 import { PLASMA } from '../support/program.ts'
 
 const soak = (...args: string[]) =>
-  runProgram(process.execPath, [PLASMA, 'sim', 'soak', ...args], { timeoutMs: 300_000 })
+  runProgram(process.execPath, [PLASMA, 'sim', 'soak', ...args], { timeoutMs: 600_000 })
 
 /** Only a run that has failed leaves one. */
 function endOfLog(out: string): string {
