@@ -1,6 +1,6 @@
 schedule: 1
 name: guardrail-variable-ignored
-seed: 34
+seed: 35
 cluster: { nodes: 5, shards: 2, compact-entries: 60, iam: true, flare: { split-size: 16KiB, timestamp-window: 300ms } }
 workload: { watchers: 0, keys: 3, operations: 700, think-time: 205.714ms, in-flight: 2 }
 timeline:
