@@ -269,7 +269,8 @@ const generateSettings = (random: RandomStream, maxStalenessMs: number): ServerS
     audit: {
       allowsEvery: random.pick([0, 1, 5, 20]),
       whenFull: random.pick(['drop-allows', 'deny'] as const),
-      // One request may fill half of the buffer, and the largest one creates the first records.
+      // The gate refuses a request whose audit records would fill more than half of the buffer. So
+      // the small buffer is twice the size of the workload's first change, which is its largest.
       capacity: random.pick([2 * INITIAL_RECORDS.length, 8192]),
     },
   },

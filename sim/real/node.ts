@@ -227,7 +227,10 @@ export class RealNode {
     }
   }
 
-  /** Resolves when the node has answered the requests for faults so far, unless it cannot now. */
+  /**
+   * Resolves when the node has answered all requests to inject a fault. It does not wait for a node
+   * that is paused or not listening, because that node cannot answer.
+   */
   async faultsApplied(): Promise<void> {
     if (this.isListening && !this.isPaused) await this.#running?.requests
   }

@@ -94,7 +94,7 @@ class Connection implements Channel {
   }
 
   get isReady(): boolean {
-    return connect(this.#link) === connectivityState.READY
+    return connectIfIdle(this.#link) === connectivityState.READY
   }
 
   async ready(timeoutMs: number): Promise<void> {
@@ -316,7 +316,7 @@ const isReady = (link: Link): boolean => stateOf(link) === connectivityState.REA
  * Returns the link's state, and begins to connect if it is idle. grpc-js would also connect a
  * closed client, whose new connection would then stay open for ever.
  */
-const connect = ({ client, isClosed }: Link): connectivityState =>
+const connectIfIdle = ({ client, isClosed }: Link): connectivityState =>
   isClosed ? connectivityState.SHUTDOWN : client.getChannel().getConnectivityState(true)
 
 /**
@@ -324,15 +324,16 @@ const connect = ({ client, isClosed }: Link): connectivityState =>
  * `Client.waitForReady`, which connects again if the client is closed during the wait.
  */
 async function waitForReady(link: Link, until: number): Promise<boolean> {
-  // The end of the connection may be among the events that are waiting.
+  // Pending I/O is handled first, because it may show that the server has closed the connection.
   await new Promise(setImmediate)
-  for (let state = connect(link); state !== connectivityState.SHUTDOWN; state = connect(link)) {
+  for (;;) {
+    const state = connectIfIdle(link)
     if (state === connectivityState.READY) return true
+    if (state === connectivityState.SHUTDOWN) return false
     const channel = link.client.getChannel()
     const isLate = await new Promise((end) => channel.watchConnectivityState(state, until, end))
-    if (isLate) break
+    if (isLate) return false
   }
-  return false
 }
 
 function closeLink(link: Link): void {

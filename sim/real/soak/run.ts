@@ -59,7 +59,7 @@ const retentionSecondsOf = (durationUs: number): number =>
 
 /**
  * The simulator's workload changes a region or drops a namespace every few seconds. A long run does
- * that less often, because two cores could not keep up with it beside the other loads.
+ * that less often, to leave more processor time to the other loads.
  */
 const pauseFactorOf = (durationUs: number): number => Math.min(6, Math.ceil(durationUs / 600e6))
 

@@ -10,8 +10,8 @@ import { Randomness } from '../../engine/world/random.ts'
 import { parseSchedule } from '../../parse.ts'
 
 /**
- * The join, the removal and the replacement of a round each move all data, which takes up to a
- * minute on two cores. With shorter rounds, such a machine would never get back to its normal load.
+ * The join, the removal and the replacement of a round each move replicas, which can take minutes
+ * on two cores. A round is long, so that it also has time without such moves.
  */
 const ROUND_US = 360_000_000
 /** A partial fault lasts this share of a round, which is a minute in a long run. */
